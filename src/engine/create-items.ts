@@ -126,7 +126,16 @@ function coreReads(
   const { items } = context;
   const { origin, gate, runner, otherShards, peersOf, onFailed } = options;
   const strictness = strictContextOf(options);
-  const feeds = new Feeds({ ...context, strictness, otherShards, runner, seal, openSource, suspended });
+  const feeds = new Feeds({
+    ...context,
+    strictness,
+    otherShards,
+    runner,
+    seal,
+    openSource,
+    suspended,
+    transactions,
+  });
   const changes = new ChangeFeed({ ...context, origin, otherShards, gate, seal, news, onFailed });
   const reads = new ModelReads({ ...context, peersOf, otherShards, forwarder, seal, transactions, prepared });
   return {

@@ -67,6 +67,7 @@ export type {
   FeedResult,
   FeedScope,
   IndexingChoice,
+  InTransaction,
   ItemResult,
   ItemTarget,
   ItemWrite,

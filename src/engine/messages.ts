@@ -194,7 +194,12 @@ export interface BulkResult extends ResultHead {
   readonly results: readonly BulkWriteResult[];
 }
 
-export interface FeedScope extends RequestContext {
+export interface InTransaction {
+  /** Reads from an open transaction's snapshot; see `TransactionOperations`. Not for the change feed. */
+  readonly transaction?: string | undefined;
+}
+
+export interface FeedScope extends RequestContext, InTransaction {
   readonly path: ContainerPath;
   /** A full key or a prefix of a hierarchical one. */
   readonly partitionKey?: PartitionKey;
@@ -286,6 +291,8 @@ export interface ChangeRequest extends FeedScope {
 }
 
 export interface ChangeResult extends FeedResult {
+  /** With `withDetails`: whether the page has reached the end of every range. */
+  readonly isAll?: boolean;
   /** The position from which the next read resumes. */
   readonly etag: string;
   /** True if there are changes or more may follow; false once the reader has caught up. */

@@ -37,6 +37,7 @@ import type {
   ContainerPath,
   FeedResult,
   FeedScope,
+  InTransaction,
   ItemResult,
   RequestContext,
   ResultHead,
@@ -198,11 +199,6 @@ export interface ItemTransaction {
   postpone?<T>(steps: Steps<T>): T;
 }
 
-/** Reads from an open transaction's snapshot; see `TransactionOperations`. Not for scans in key order. */
-interface InTransaction {
-  readonly transaction?: string | undefined;
-}
-
 export interface ReadManyRequest extends RequestContext, InTransaction {
   readonly path: ContainerPath;
   readonly keys: readonly { readonly partitionKey: PartitionKey; readonly id: string }[];
@@ -245,7 +241,7 @@ export interface IdRange {
   readonly skipsDeleted?: boolean | undefined;
 }
 
-export interface ScanRequest extends FeedScope, InTransaction {
+export interface ScanRequest extends FeedScope {
   /** How long the scan is repeated while it indexes recent writes; see requests/indexing-backlog.ts. */
   readonly waitMsMax?: number;
   readonly filter?: Filter | undefined;

@@ -128,9 +128,9 @@ export interface FinishRequest extends OpenTransactionRequest, LogicalPartition 
 }
 
 /**
- * An open transaction lives in the memory of one shard. `scan` and `readMany` with its id see the shard as
- * it was at `beginTransaction`, and its staged writes. Every use fails with `PreconditionFailed` once the
- * shard has lost it: by a restart, a failover, a move of the partition, its age or lack of memory.
+ * An open transaction lives in the memory of one shard. `list`, `scan` and `readMany` with its id see the
+ * shard as it was at `beginTransaction`, and its staged writes. Every use fails with `PreconditionFailed`
+ * once the shard has lost it: by a restart, a failover, a move of the partition, its age or lack of memory.
  */
 export interface TransactionOperations {
   /**

@@ -51,6 +51,8 @@ export interface Session {
   keyspace: string | undefined;
   isReadOnly: boolean;
   isClosed: boolean;
+  /** The open transaction whose snapshot an export reads. */
+  readonly transaction?: string | undefined;
   /** The DRIVER_NAME option of the STARTUP message. */
   driverName?: string | undefined;
   /** The user name ends in `+regions`: the client wants to be shown every region. */

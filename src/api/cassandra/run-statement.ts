@@ -59,6 +59,7 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
       keyspace: database || undefined,
       isReadOnly,
       isClosed: false,
+      transaction: statement.transaction,
     };
     if (transfer)
       return await runTransfer(

@@ -7,7 +7,6 @@ import {
   stringifyWithLongs,
 } from '../../base/index.ts';
 import type { ContainerPath } from '../../engine/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import { checkItemId, MODEL_ID_BYTES_MAX, type Throughput } from '../../resource/index.ts';
 import {
   type ApiContext,
@@ -39,13 +38,15 @@ export class ElementTransfer implements ItemTransfer {
   readonly #context: ApiContext;
   readonly #path: ContainerPath;
   readonly #continuation: string;
+  readonly #transaction: string | undefined;
   readonly #vertices = new Map<string, Promise<Vertex | undefined>>();
   #knownLayout: Layout | undefined;
 
-  constructor(context: ApiContext, { database, container, continuation = 'v' }: Statement) {
+  constructor(context: ApiContext, { database, container, continuation = 'v', transaction }: Statement) {
     this.#context = context;
     this.#path = { database, container };
     this.#continuation = continuation;
+    this.#transaction = transaction;
   }
 
   get #layout(): Layout {
@@ -76,6 +77,7 @@ export class ElementTransfer implements ItemTransfer {
     const [pass, position] = [this.#continuation[0], this.#continuation.slice(1)];
     const page = await this.#context.engine.items.list({
       path: this.#path,
+      transaction: this.#transaction,
       itemCountMax: PAGE_SIZE,
       ...(position !== '' && { continuation: position }),
     });
@@ -107,19 +109,11 @@ export class ElementTransfer implements ItemTransfer {
 
   #vertexAt({ id, partitionKey }: ItemKey): Promise<Vertex | undefined> {
     return this.#cached(elementKey(partitionKey, id), async () => {
-      try {
-        const { body = '{}', charge } = await this.#context.engine.items.read({
-          path: this.#path,
-          id,
-          partitionKey,
-        });
-        this.charge += charge;
-        const item = parse(body);
-        return item._isEdge === undefined ? new Vertex(item, partitionKey) : undefined;
-      } catch (error) {
-        if (error instanceof DatabaseError && error.code === 'NotFound') return undefined;
-        throw error;
-      }
+      const request = { path: this.#path, keys: [{ id, partitionKey }], transaction: this.#transaction };
+      const { rows, charge } = await this.#context.engine.items.readMany(request);
+      this.charge += charge;
+      const [item] = rows.map(parse);
+      return item && item._isEdge === undefined ? new Vertex(item, partitionKey) : undefined;
     });
   }
 

@@ -18,7 +18,7 @@ import { settleAbandoned } from './session/commit-outcome.ts';
 import { Cursors } from './session/cursors.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { SESSION_TIMEOUT_MINUTES, Sessions } from './session/sessions.ts';
-import { AnsweringShards } from './session/snapshot-shards.ts';
+import { AnsweringShards } from './session/snapshot-company.ts';
 import { SpanForecast } from './session/span-forecast.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';

@@ -45,7 +45,7 @@ import {
 } from './session/cluster-time.ts';
 import type { CursorSource } from './session/cursor-source.ts';
 import type { Provisionals } from './session/provisionals.ts';
-import type { AnsweringShards } from './session/snapshot-shards.ts';
+import type { AnsweringShards } from './session/snapshot-company.ts';
 import type { SpanForecast } from './session/span-forecast.ts';
 import type { DocumentPlace } from './session/transaction-errors.ts';
 import type { Scram } from './wire/scram.ts';

@@ -135,9 +135,10 @@ export class DocumentTransfer implements ItemTransfer {
   }
 
   async #storedPage({ path }: Collection): Promise<Page> {
-    const { continuation } = this.#statement;
+    const { continuation, transaction } = this.#statement;
     const page = await this.#services.engine.items.list({
       path,
+      transaction,
       itemCountMax: PAGE_SIZE,
       ...(continuation !== undefined && { continuation }),
     });

@@ -78,6 +78,13 @@ export {
   policyAdditions,
   withShortLists,
 } from './slow-reports.ts';
+export {
+  type Anchor,
+  type ShardsOptions,
+  type SnapshotCompany,
+  SnapshotShards,
+  snapshotNamed,
+} from './snapshot-shards.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
 export { tableRequestKind } from './table-request-kind.ts';
 export { TEMPORARY_COLLECTION } from './temporary-collection.ts';

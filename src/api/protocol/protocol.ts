@@ -99,6 +99,8 @@ export interface Statement {
   readonly write?: string | undefined;
   /** In place of `text`. */
   readonly transfer?: Transfer | undefined;
+  /** For a transfer's `read`: the open transaction whose snapshot it reads. */
+  readonly transaction?: string | undefined;
 }
 
 /** A step of an import, export or copy; see `transfer.ts`. */

@@ -19,6 +19,8 @@ export interface Query<Row extends Sized = Sized> {
   readonly table: string;
   readonly condition: Condition;
   readonly top: number;
+  /** The open transaction whose snapshot an export reads. */
+  readonly transaction?: string | undefined;
   /** The first key to consider. */
   readonly from: EntityKey | undefined;
   readonly render: (item: Buffer, key: EntityKey) => Row;
@@ -92,7 +94,7 @@ async function readPage<Row extends Sized>(
 async function* scanAll(engine: Engine, query: Query, scanSize: () => number) {
   const path = pathOf(query.table);
   for (const scan of planScans(query)) {
-    const request = { ...scan, path, itemCountMax: scanSize() };
+    const request = { ...scan, path, itemCountMax: scanSize(), transaction: query.transaction };
     for await (const result of scanPages(engine.items, request, { nextSize: scanSize })) {
       if (!result.isOrdered)
         throw new TableError(

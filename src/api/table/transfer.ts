@@ -60,6 +60,7 @@ export class EntityTransfer implements ItemTransfer {
       table: this.#statement.container,
       condition: parseFilter(''),
       top: PAGE_SIZE,
+      transaction: this.#statement.transaction,
       from: keyOfTokens(partition, row),
       render: (item) => textOf(new Entity(item)),
     });

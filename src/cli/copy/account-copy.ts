@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parsePartitionKeyDefinition } from '../../resource/index.ts';
 import { API_NAMES, ApiContainer } from '../data/api-container.ts';
-import { lackedWrites } from '../data/lacked-writes.ts';
 import { partitionKeyOf } from '../data/partition-keys.ts';
 import { Refusal, type SqlClient } from '../data/sql-client.ts';
+import { type TransactionKind, WholeRead } from '../data/whole-read.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { ContainerCopy, type ContainerPlan, type CopyContext } from './container-copy.ts';
 import {
@@ -50,6 +50,9 @@ interface Running {
   readonly link: string;
   readonly sourceRid: string;
   readonly targetRid: string;
+  readonly whole: WholeRead;
+  /** The end of a range's feed has whole transactions, but not their deletes or their other ranges. */
+  readonly splittable: readonly TransactionKind[];
   readonly schema: SchemaCopy | undefined;
   /** Of the source's definition, when it was last compared with the target's. */
   etag: unknown;
@@ -90,7 +93,7 @@ export class AccountCopy {
     await this.#scan(true);
     await Promise.all(
       [...this.#running.keys()].map(async (name) => {
-        while (!(await this.#advance(name)));
+        while (!(await this.#advance(name, { isFinal: true })));
       }),
     );
   }
@@ -102,7 +105,9 @@ export class AccountCopy {
     let scannedMs = performance.now();
     let scriptsMs = scannedMs;
     for (;;) {
-      const reached = await Promise.all([...this.#running.keys()].map((name) => this.#advance(name)));
+      const reached = await Promise.all(
+        [...this.#running.keys()].map((name) => this.#advance(name, { isFinal: false })),
+      );
       if (!reached.includes(false)) {
         report.caughtUp(this.counts);
         await sleep(POLL_MS);
@@ -121,11 +126,16 @@ export class AccountCopy {
     }
   }
 
-  /** Resolves to whether the container has caught up, is no longer in the source, or cannot be copied. */
-  async #advance(name: string): Promise<boolean> {
-    const { copy, link, sourceRid } = this.#running.get(name) as Running;
+  /**
+   * Resolves to whether the container has caught up, is no longer in the source, or cannot be copied.
+   * `isFinal`: the copy ends when it has caught up, so it must then have whole transactions.
+   */
+  async #advance(name: string, { isFinal }: { readonly isFinal: boolean }): Promise<boolean> {
+    const { copy, link, sourceRid, whole, splittable } = this.#running.get(name) as Running;
     try {
       const hasCaughtUp = await copy.advance();
+      if (isFinal) await whole.checkTransactions(splittable);
+      for (const gap of whole.takeGaps()) this.#context.report.gap(gap);
       this.#skipped.delete(name);
       return hasCaughtUp;
     } catch (error) {
@@ -229,8 +239,9 @@ export class AccountCopy {
     };
     stateFile.containers.set(name, state);
     const place = { database, container: source.id };
-    const lacked = await lackedWrites(this.#context.source, place);
-    if (lacked !== undefined) report.gap(lacked);
+    const whole = new WholeRead(this.#context.source, place);
+    await whole.begin({ snapshot: false });
+    for (const gap of whole.takeGaps()) report.gap(gap);
     if (api !== 'cassandra' && missesDeletes(state))
       report.gap(
         `${name}: items that were deleted since the earlier run stay in the target; --verify lists them`,
@@ -268,9 +279,10 @@ export class AccountCopy {
       followsDeletes: api !== 'cassandra' && (this.#options.isContinued || state.deletes !== undefined),
     });
     const rids = { sourceRid: source._rid, targetRid: target._rid };
+    const splittable: TransactionKind[] = api === 'cassandra' ? ['parts'] : ['parts', 'deletes'];
     // A table's policies are those of its container.
     const followed = api === 'table' ? undefined : schema;
-    this.#running.set(name, { copy, link, ...rids, schema: followed, etag: source._etag });
+    this.#running.set(name, { copy, link, ...rids, whole, splittable, schema: followed, etag: source._etag });
   }
 
   /** Carries or names what has changed in the definition of a container that is being copied. */

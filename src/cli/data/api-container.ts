@@ -35,6 +35,9 @@ export interface ContainerName {
   readonly container: string;
 }
 
+/** Runs the read of one page, from a snapshot if it has one. */
+export type PageReading = <T>(read: (snapshot: string | undefined) => Promise<T>) => Promise<T>;
+
 export class ApiContainer<Api extends OtherApi | 'nosql' = OtherApi> {
   readonly api: Api;
   readonly #client: SqlClient;
@@ -78,10 +81,12 @@ export class ApiContainer<Api extends OtherApi | 'nosql' = OtherApi> {
   }
 
   /** All rows as JSON texts. With `cells`, each is an array of the texts that cqlsh writes. */
-  async *pages(cells = false): AsyncGenerator<string[]> {
+  async *pages(cells = false, through: PageReading = (read) => read(undefined)): AsyncGenerator<string[]> {
     let continuation: string | undefined;
     do {
-      const page = await this.#demand<string>('read', { cells, continuation });
+      const page = await through((snapshot) =>
+        this.#demand<string>('read', { cells, continuation, snapshot }),
+      );
       ({ continuation } = page);
       yield page.rows;
     } while (continuation !== undefined);

@@ -10,10 +10,10 @@ import { ApiContainer, type Description, findContainer } from './api-container.t
 import { containerCommand, type Invocation } from './container-command.ts';
 import { formatItems } from './export-formats.ts';
 import { itemPages, readingAhead } from './item-pages.ts';
-import { lackedWrites } from './lacked-writes.ts';
 import { counted, noteLine, startProgress, writeOut } from './output.ts';
 import { queryPages } from './query-command.ts';
 import type { SqlClient } from './sql-client.ts';
+import { WholeRead } from './whole-read.ts';
 
 /** `orrery export`: all items, in the form of their own API and without their system properties. */
 export const exportItems = containerCommand({
@@ -38,15 +38,18 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const storedKey = found.paths?.join(',');
   const key = description ? (description.partitionKey ?? undefined) : storedKey;
   const isCql = through?.api === 'cassandra' && format === 'csv';
-  const gap = await lackedWrites(client, invocation);
+  const whole = new WholeRead(client, invocation);
+  await whole.begin({ snapshot: true });
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;
   async function* pages(): AsyncGenerator<string[]> {
-    for await (const rows of readingAhead(through?.pages(isCql) ?? itemPages(client, link))) {
+    const all = through?.pages(isCql, whole.page) ?? itemPages(client, link, whole.page);
+    for await (const rows of readingAhead(all)) {
       exported += rows.length;
       progress.update(exported, exported);
       yield rows;
     }
+    await whole.checkTransactions(['several', 'parts']);
   }
   const note = (message: string) => progress.say(noteLine(json, message));
   const delimiter = /\.tsv(\.gz)?$/i.test(to) ? '\t' : ',';
@@ -61,12 +64,17 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
         markText,
         api: through?.api,
       });
-  if (to === '-') for await (const piece of pieces) await writeOut(piece);
-  else await replaceFile(to, pieces).finally(progress.stop);
+  try {
+    if (to === '-') for await (const piece of pieces) await writeOut(piece);
+    else await replaceFile(to, pieces).finally(progress.stop);
+  } finally {
+    await whole.end();
+  }
+  const gaps = whole.takeGaps();
   const flags = importFlags(through?.api, key, description);
   if (delimiter === '\t' && format === 'csv') flags.push('--quotes');
   if (!formulaGuard) flags.push('--no-formula-guard');
-  if (gap !== undefined) note(gap);
+  for (const gap of gaps) note(gap);
   if (flags.length > 0) note(`import these items with ${flags.join(' ')}`);
   if (to !== '-')
     terminal.out(
@@ -80,7 +88,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
           })
         : `exported ${counted(exported, 'item')} to ${to}`,
     );
-  demandComplete('export', gap !== undefined, values);
+  demandComplete('export', gaps.length > 0, values);
   return 0;
 }
 

@@ -1,11 +1,23 @@
 /** Reads all items of a container, a page at a time. */
 import { rowsOfPage } from '../files/json-values.ts';
+import type { PageReading } from './api-container.ts';
 import { withoutSystemProperties } from './export-formats.ts';
-import type { SqlClient } from './sql-client.ts';
+import type { SqlClient, SqlRequest } from './sql-client.ts';
 
 /** The JSON texts of the items, without their system properties. */
-export async function* itemPages(client: SqlClient, link: string): AsyncGenerator<string[]> {
-  for await (const page of readingAhead(client.pages({ method: 'GET', path: `${link}/docs` })))
+export async function* itemPages(
+  client: SqlClient,
+  link: string,
+  through: PageReading,
+): AsyncGenerator<string[]> {
+  const send = ({ headers, ...request }: SqlRequest) =>
+    through((snapshot) =>
+      client.demand({
+        ...request,
+        headers: { ...headers, ...(snapshot && { 'x-orrery-snapshot': snapshot }) },
+      }),
+    );
+  for await (const page of readingAhead(client.pages({ method: 'GET', path: `${link}/docs` }, send)))
     yield rowsOfPage(page).map(withoutSystemProperties);
 }
 

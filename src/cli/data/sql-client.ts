@@ -204,10 +204,10 @@ export class SqlClient {
   }
 
   /** The bodies of all pages of a feed or query. */
-  async *pages(request: SqlRequest): AsyncGenerator<string> {
+  async *pages(request: SqlRequest, send = (one: SqlRequest) => this.demand(one)): AsyncGenerator<string> {
     const headers: Record<string, string> = { ...request.headers, 'x-ms-max-item-count': '1000' };
     do {
-      const response = await this.demand({ ...request, headers });
+      const response = await send({ ...request, headers });
       yield response.text;
       headers['x-ms-continuation'] = String(response.headers['x-ms-continuation'] ?? '');
     } while (headers['x-ms-continuation'] !== '');

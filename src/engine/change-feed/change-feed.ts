@@ -179,7 +179,8 @@ export class ChangeFeed {
     const isModified = rows.length > 0 || !isCaughtUp;
     const result = { ...head, rows, continuation: undefined, metrics: undefined, etag, isModified };
     const places = reached.map(({ place }) => place);
-    return request.withDetails && rangeIds === undefined ? { ...result, ...progressOf(places) } : result;
+    if (!request.withDetails) return result;
+    return { ...result, isAll: isCaughtUp, ...(rangeIds === undefined && progressOf(places)) };
   }
 
   async #readWide(

@@ -157,6 +157,7 @@ export class WideFeed {
       sessionToken: results.map(({ sessionToken }) => sessionToken).join(','),
       etag: this.#etagOf({ madeMs: this.#options.runtime.nowMs(), places }),
       isModified: unread.length > 0 || results.some(({ isModified }) => isModified),
+      isAll: unread.length === 0 && results.every(({ isAll }) => isAll),
       ...progressOf(places),
     };
   }

@@ -38,10 +38,11 @@ import type { Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
+import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import { narrower } from './feed-scope.ts';
 import { billOtherShards, type OpenParts, openParts, type Part } from './feed-sources.ts';
 import type { FeedStep } from './feed-token.ts';
-import { cellViewOf, openLiveCells } from './live-cell-source.ts';
+import { type CellView, cellViewOf, openLiveCells } from './live-cell-source.ts';
 import { type PricedPage, pricePage } from './page-price.ts';
 import { partitionGrouper } from './partition-groups.ts';
 import type { SuspendedQueries } from './suspended-queries.ts';
@@ -51,6 +52,7 @@ export interface RangeReaderOptions {
   readonly directory: Directory;
   readonly otherShards?: OtherShards | undefined;
   readonly openSource: (partition: PartitionReader, view: SourceView) => Promise<QuerySource>;
+  readonly transactions: Pick<OpenTransactions, 'get'>;
   readonly suspended: SuspendedReads;
   /** Upper bound of every operation, in milliseconds. */
   readonly operationTimeoutMs: number;
@@ -127,23 +129,34 @@ export class RangeReader {
     return run.name;
   }
 
+  #open(range: RangeRead, cells: CellView | undefined, pace: Pace): Promise<OpenParts> {
+    const { openSource, otherShards, transactions } = this.#options;
+    const { handle, step, parts, withUnindexed, request } = range;
+    const { transaction } = request;
+    const onIndexing = indexingLimit(this.#options, pace);
+    const open = (one: PartitionReader): Promise<QuerySource> => {
+      if (transaction !== undefined) {
+        const overlayNow = () => transactions.get(transaction).overlay(one);
+        return openSource(one, { withUnindexed, onIndexing, overlayNow });
+      }
+      if (cells === undefined) return openSource(one, { withUnindexed, onIndexing });
+      return openLiveCells(handle, one, cells, {
+        open: (view) => openSource(one, { onIndexing, ...view }),
+        turn: pace.turn,
+      });
+    };
+    const scope = { handle, request, records: step.records, parts, withUnindexed, cells, transaction };
+    return openParts(scope, open, otherShards);
+  }
+
   async #execute(range: RangeRead, pace: Pace): Promise<RangePage> {
-    const { runtime, directory, openSource, otherShards } = this.#options;
+    const { runtime, directory } = this.#options;
     const { handle, step, parts, withUnindexed, compiled, request, environment, confine, room, run } = range;
     const { inner } = step;
     const epkRange = narrower(step, confine);
     // A listing shows the items as they are stored.
     const cells = withUnindexed ? undefined : cellViewOf(handle, compiled, runtime);
-    const scope = { handle, request, records: step.records, parts, withUnindexed, cells };
-    const onIndexing = indexingLimit(this.#options, pace);
-    const open = (one: PartitionReader) =>
-      cells === undefined
-        ? openSource(one, { withUnindexed, onIndexing })
-        : openLiveCells(handle, one, cells, {
-            open: (view) => openSource(one, { onIndexing, ...view }),
-            turn: pace.turn,
-          });
-    const opened = await openParts(scope, open, otherShards);
+    const opened = await this.#open(range, cells, pace);
     const { source, remoteTokens } = opened;
     // An explanation lists the reads of one execution.
     const isParallel = remoteTokens.length > 0 && (request.metrics ?? 'times') === 'times';

@@ -18,6 +18,7 @@ import type { EffectivePartitionKey, EpkRange } from '../../resource/index.ts';
 import { compareStrings, isWithin } from '../../scan/index.ts';
 import type { Part } from '../feeds/feed-sources.ts';
 import type { IdRange } from '../model-operations.ts';
+import type { OpenTransaction } from '../transactions/open-transaction.ts';
 import type { ScanPage } from './scan-page.ts';
 
 export interface KeyOrderScope {
@@ -28,6 +29,7 @@ export interface KeyOrderScope {
   readonly soleKey: EffectivePartitionKey | undefined;
   readonly ids: IdRange;
   readonly after: ItemKey | undefined;
+  readonly transaction: OpenTransaction | undefined;
 }
 
 /** Fills the page. Returns the key after which the next page starts; undefined at the end. */
@@ -49,7 +51,7 @@ const BATCH_SIZE_MIN = 16;
 const DELETED_BATCH_SIZE = 64;
 
 async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<KeyedText[]> {
-  const { soleKey, ids } = scope;
+  const { soleKey, ids, transaction } = scope;
   const reverse = ids.isDescending === true;
   const bounds = keyBounds(scope);
   const ranges = rangesWithin(bounds, scope);
@@ -58,13 +60,17 @@ async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<
     // `scanKeys` takes its snapshot in this same step.
     if (soleKey !== undefined && ids.headId !== undefined) {
       partition.demandOpen();
-      const body = partition.shown(partition.lookup(itemKey(soleKey, ids.headId)))?.body;
+      const key = itemKey(soleKey, ids.headId);
+      const present = partition.shown(partition.lookup(key));
+      const body = (transaction ? transaction.read(partition, key, present) : present)?.body;
       if (body !== undefined) page.setHead(asBuffer(body));
     } else if (ranges.length === 0 || record.range.max <= bounds.from || record.range.min >= bounds.to)
       continue;
-    const { batchSize: firstBatchSize, limits, head } = page;
+    const { batchSize: firstBatchSize, head } = page;
+    // The cached lists of keys and of deleted spans describe only the present.
+    const limits = transaction ? undefined : page.limits;
     const spans =
-      ids.skipsDeleted && soleKey !== undefined && head !== undefined
+      ids.skipsDeleted && !transaction && soleKey !== undefined && head !== undefined
         ? partition.deletedSpans.open(soleKey, head, partition.applied.fenceGeneration, { ranges, reverse })
         : undefined;
     const read = spans?.ranges ?? ranges;
@@ -78,8 +84,31 @@ async function* batchesOf(scope: KeyOrderScope, page: ScanPage): AsyncGenerator<
           ? undefined
           : { epk: soleKey, isDropped: spans?.isDeleted, ...limits },
     });
-    yield* spans ? withoutDeleted(batches, spans, page) : batches;
+    if (transaction === undefined) yield* spans ? withoutDeleted(batches, spans, page) : batches;
+    else yield* overlaid(batches, transaction.differences(partition), { ranges, reverse });
   }
+}
+
+/** The batches with the `differences` of a transaction in place of the present items. */
+async function* overlaid(
+  batches: AsyncIterable<KeyedText[]>,
+  differences: ReturnType<OpenTransaction['differences']>,
+  { ranges, reverse }: { readonly ranges: readonly KeyRange[]; readonly reverse: boolean },
+): AsyncGenerator<KeyedText[]> {
+  const compare = (a: KeyedText, b: KeyedText): number => (reverse ? -1 : 1) * compareStrings(a.key, b.key);
+  const isRead = (key: ItemKey): boolean =>
+    ranges.some(({ from, to }) => compareStrings(key, from) >= 0 && compareStrings(key, to) < 0);
+  const left = [...differences]
+    .flatMap(([key, put]) => (put && isRead(key) ? { key, text: asBuffer(put.body) } : []))
+    .sort(compare);
+  for await (const batch of batches) {
+    const last = batch.at(-1);
+    const beyond = last === undefined ? 0 : left.findIndex((one) => compare(one, last) > 0);
+    const present = batch.map((one) => (differences.has(one.key) ? { key: one.key, text: undefined } : one));
+    // The sort is stable, so the version that the transaction sees comes before its key's placeholder.
+    yield [...left.splice(0, beyond < 0 ? left.length : beyond), ...present].sort(compare);
+  }
+  yield left;
 }
 
 async function* withoutDeleted(

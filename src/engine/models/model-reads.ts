@@ -11,7 +11,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { asBuffer, assert, finishInTurns } from '../../base/index.ts';
+import { asBuffer, finishInTurns } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { itemKey, type PartitionHost, type PartitionReader, type SourceView } from '../../partition/index.ts';
 import { type EpkRange, type FilterPath, TOKEN_PROPERTY } from '../../resource/index.ts';
@@ -284,8 +284,7 @@ export class ModelReads {
   }
 
   async #byKey(context: ScanContext, { partitionKey }: ScanRequest, ids: IdRange): Promise<ScanOutcome> {
-    const { handle, parts, epkRange = EVERYTHING, page, start } = context;
-    assert(context.transaction === undefined, 'a scan in key order reads no snapshot');
+    const { handle, parts, epkRange = EVERYTHING, page, start, transaction } = context;
     const { paths, systemKey } = handle.record.definition.partitionKey;
     const key = systemKey === true ? [undefined] : partitionKey;
     const soleKey = key?.length === paths.length ? effectiveKeyOf(handle, key) : undefined;
@@ -296,6 +295,7 @@ export class ModelReads {
       soleKey,
       ids,
       after: start as string | undefined,
+      transaction: transaction === undefined ? undefined : this.#options.transactions.get(transaction),
     };
     return { next: await scanInKeyOrder(scope, page), isOrdered: true, indexPaths: [] };
   }

@@ -131,6 +131,17 @@ export class OpenTransaction {
     return { hidden, shown };
   }
 
+  /** The items that the transaction sees otherwise than they are now; without a version if it sees none. */
+  differences(partition: PartitionReader): Map<ItemKey, StoredPut | undefined> {
+    this.#demandSnapshot(partition);
+    const seen = new Map<ItemKey, StoredPut | undefined>();
+    for (const { key, earlier } of this.#snapshot.changed(partition))
+      seen.set(key, partition.expiry.shown(earlier));
+    for (const [key, { put }] of this.#staged.get(partition.family)?.candidates(undefined) ?? [])
+      if (partition.holds(key)) seen.set(key, put);
+    return seen;
+  }
+
   /** See `TransactionOperations.stage`. Returns false if it has skipped the change. */
   stage(
     place: Place,

@@ -59,6 +59,8 @@ export interface ItemVersion {
   readonly assigned?: readonly (readonly string[])[] | undefined;
   /** With `withPrevious`, for a write of a joint commit: its retry record. */
   readonly commit?: Entry['retry'];
+  /** The write's transaction has also written to other partitions. */
+  readonly isPart?: true;
   /**
    * The previous version; undefined for a new item, or if unknown. See `withPrevious` for its text. A trimmed
    * version has an LSN only if a single origin wrote all the trimmed entries.
@@ -198,6 +200,8 @@ class AllVersions implements ChangeScan {
       });
     }
     if (entry.joint !== undefined && this.#request.withPrevious) this.#reportSteps(entry, lsn, start);
+    if (entry.twoPhase !== undefined || (entry.joint?.parts.length ?? 0) > 1)
+      for (const one of this.told.splice(start)) this.told.push({ ...one, isPart: true });
     return changes.length;
   }
 

@@ -5,7 +5,13 @@
 import { isDeepStrictEqual } from 'node:util';
 import { servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { majorityOf, type Place, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import {
+  type InTransaction,
+  majorityOf,
+  type Place,
+  type RegionQuorums,
+  type RequestContext,
+} from '../../../engine/index.ts';
 import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { PartitionName, QueryOptions, Request, Result } from '../request.ts';
@@ -80,8 +86,12 @@ function placesOf(partitions: readonly PartitionName[]): Place[] {
   return partitions.map(({ table, key }) => ({ path: table.path, partitionKey: [key._pk] }));
 }
 
-export function readContextOf({ node, options: { consistency } }: Request): RequestContext {
-  if (consistency === undefined) return {};
+export function readContextOf({
+  node,
+  session,
+  options: { consistency },
+}: Request): RequestContext & InTransaction {
+  if (consistency === undefined) return session.transaction ? { transaction: session.transaction } : {};
   if (consistency === 'ONE' || consistency === 'LOCAL_ONE') return { consistency: 'Eventual' };
   if (consistency === 'ANY') refuse('ANY ConsistencyLevel is only supported for writes');
   if (node.context.engine.account.consistency.level !== 'Strong')

@@ -6,14 +6,9 @@
  */
 import { type ContainerRecord, type PartitionRecord, shardOf } from '../../../account/index.ts';
 import { partitionAt, partitionOfKey } from '../../../engine/index.ts';
-import type { EpkRange, PartitionKey } from '../../../resource/index.ts';
-import type { Collection, Namespace } from '../catalog/collection.ts';
-
-/** A partition by which a request reaches its shard. */
-export interface Anchor {
-  readonly path: Namespace;
-  readonly epkRange: EpkRange;
-}
+import type { PartitionKey } from '../../../resource/index.ts';
+import type { Anchor } from '../../protocol/index.ts';
+import type { Collection } from '../catalog/collection.ts';
 
 export function shardOfKey(record: ContainerRecord, key: PartitionKey): number {
   return shardOf(record, partitionOfKey(record, key));

@@ -8,6 +8,7 @@
 import { type AccountState, shardsOf } from '../../../account/index.ts';
 import type { Items } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
+import { type ShardsOptions, SnapshotShards } from '../../protocol/index.ts';
 import type { MongoError } from '../bson/index.ts';
 import type { Namespace } from '../catalog/collection.ts';
 import { namespaceOf } from '../catalog/namespace.ts';
@@ -15,9 +16,11 @@ import { isEngineError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
 import { anchorsOf, hasMovedSince } from './placement.ts';
 import { requireSameCollections } from './replaced-collections.ts';
-import { type ShardsOptions, SnapshotShards } from './snapshot-shards.ts';
+import { companyOf } from './snapshot-company.ts';
 
 export interface SnapshotOptions extends ShardsOptions {
+  /** Whether the client has asked for the read concern `snapshot`. */
+  readonly isExact: boolean;
   /** Creates the error that a read throws once a shard has lost the snapshot. */
   readonly lost: () => MongoError;
   /** Set if another region opened the snapshot: that region serves its reads. */
@@ -38,7 +41,7 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     this.id = options.id;
     this.#services = services;
     this.#options = options;
-    this.#shards = new SnapshotShards(services, options);
+    this.#shards = new SnapshotShards(services, options, companyOf(services, options.isExact));
   }
 
   /** Whether reads have seen different moments in different shards. */

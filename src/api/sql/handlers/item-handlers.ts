@@ -1,6 +1,7 @@
 import type { ItemTarget, ItemWrite, TriggerNames } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
+import { snapshotNamed } from '../../protocol/index.ts';
 import type { Exchange, Reply } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { isQuery, isQueryPlan } from '../http/query-request.ts';
@@ -105,8 +106,10 @@ function writeItem(exchange: Exchange): Reply {
 function listItems(exchange: Exchange): Reply {
   const { request, route, service } = exchange;
   if (headerOf(request, 'a-im') !== undefined) return handleChangeFeed(exchange);
+  const snapshot = headerOf(request, 'x-orrery-snapshot');
+  const scope = feedScope(request, route);
   return service.engine.items
-    .list(feedScope(request, route))
+    .list(snapshot === undefined ? scope : { ...scope, transaction: snapshotNamed(snapshot) })
     .then((answer) => feedResponse(exchange, answer));
 }
 

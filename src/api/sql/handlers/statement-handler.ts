@@ -1,5 +1,4 @@
 /** `POST /_statements/{api}`: runs a statement in the language of another API, and returns JSON rows. */
-import { regionsWithOwnWrites } from '../../../account/index.ts';
 import {
   beforeCopying,
   isJsonObject,
@@ -7,20 +6,31 @@ import {
   type JsonObject,
   stringifyWithLongs,
 } from '../../../base/index.ts';
-import { type ContainerPath, QuorumError } from '../../../engine/index.ts';
+import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { type Statement, StatementError, StatementWriteError, type Transfer } from '../../protocol/index.ts';
+import {
+  type Statement,
+  StatementError,
+  StatementWriteError,
+  snapshotNamed,
+  type Transfer,
+} from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
 import { objectBody } from '../http/request-headers.ts';
 import { commonHeaders } from '../http/response.ts';
 import { writeCopiedItems } from './copied-items.ts';
 import { tooLarge, USUAL_BYTES_MAX, unpackedBody } from './statement-body.ts';
+import { beginRead, endRead, readTransactions } from './whole-reads.ts';
 
 const ACTIONS = ['describe', 'create', 'read', 'write'] as const;
 const ROWS_MAX = 1000;
-const CATCH_UP_MS = 3_000;
+const WHOLE_READ_ROUTES = new Map([
+  ['begin-read', beginRead],
+  ['end-read', endRead],
+  ['transactions', readTransactions],
+]);
 
 export async function handleStatement(exchange: Exchange): Promise<HttpResponse> {
   const { request, route, isReadOnly = false } = exchange;
@@ -28,7 +38,9 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   if (run === undefined) throw new DatabaseError('NotFound', 'This endpoint runs no statements.');
   if (request.method !== 'POST') throw methodNotAllowed(request);
   if (route.id === 'indexes') return listIndexes(exchange);
-  if (route.id === 'catch-up') return catchUp(exchange);
+  const serve = WHOLE_READ_ROUTES.get(route.id);
+  if (serve !== undefined)
+    return replyWith(exchange, await serve(exchange.service, namedContainer(exchange), objectBody(request)));
   try {
     const bytes = unpackedBody(request, isReadOnly);
     const statement = readStatement(route.id, bytes, isReadOnly);
@@ -64,8 +76,9 @@ function namedContainer({ request }: Exchange): ContainerPath {
   throw new DatabaseError('BadRequest', "The body's 'database' and 'container' must be strings.");
 }
 
-function freeRows(exchange: Exchange, rows: readonly unknown[]): HttpResponse {
-  return { status: 200, headers: commonHeaders(exchange, 0), body: JSON.stringify({ rows, charge: 0 }) };
+function replyWith(exchange: Exchange, answer: object): HttpResponse {
+  const body = { charge: 0, ...answer };
+  return { status: 200, headers: commonHeaders(exchange, body.charge), body: JSON.stringify(body) };
 }
 
 async function listIndexes(exchange: Exchange): Promise<HttpResponse> {
@@ -73,25 +86,7 @@ async function listIndexes(exchange: Exchange): Promise<HttpResponse> {
   const path = namedContainer(exchange);
   if (resources.containerOf(path).definition.model?.api === 'mongo')
     throw new DatabaseError('BadRequest', 'For a MongoDB collection, use collStats and $indexStats.');
-  return freeRows(exchange, await resources.indexFigures(path));
-}
-
-/** Waits for the container's acknowledged writes. The rows are the regions whose writes may be missing. */
-async function catchUp(exchange: Exchange): Promise<HttpResponse> {
-  const { engine, forwarder } = exchange.service;
-  const path = namedContainer(exchange);
-  const writers = regionsWithOwnWrites(engine.account, engine.resources.containerOf(path));
-  const others = [...new Set(writers.map(({ name }) => name))].filter((name) => name !== engine.region);
-  const lacked = others.map(async (name) => {
-    try {
-      await forwarder?.quorums.catchUpWith(name, { places: [{ path }], timeoutMs: CATCH_UP_MS });
-      return [];
-    } catch (error) {
-      if (error instanceof QuorumError) return [name];
-      throw error;
-    }
-  });
-  return freeRows(exchange, (await Promise.all(lacked)).flat());
+  return replyWith(exchange, { rows: await resources.indexFigures(path) });
 }
 
 function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Statement {
@@ -117,8 +112,12 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
     container: field('container', ''),
     continuation: field('continuation', '') || undefined,
   };
-  if (isJsonObject(body) && body.items !== undefined)
-    return { ...place, text: field('text', ''), transfer: readTransfer(api, body, flag) };
+  if (isJsonObject(body) && body.items !== undefined) {
+    const transfer = readTransfer(api, body, flag);
+    const isInSnapshot = transfer.action === 'read' && body.snapshot !== undefined;
+    const transaction = isInSnapshot ? snapshotNamed(field('snapshot')) : undefined;
+    return { ...place, text: field('text', ''), transfer, transaction };
+  }
   const isTyped = flag('typed');
   const write = field('write', '') || undefined;
   if (isTyped && api !== 'mongo' && api !== 'table')

@@ -6,8 +6,8 @@
  * shows one part must show them all. A part's `order` rises within its range and its region (`origin`), so
  * only the highest one of each needs to be tracked.
  */
-import type { AccountState } from '../../../account/index.ts';
-import { type BeginResult, rangeNameOf, shardsOfPart } from '../../../engine/index.ts';
+import type { AccountState } from '../../account/index.ts';
+import { type BeginResult, rangeNameOf, shardsOfPart } from '../../engine/index.ts';
 
 type Parts = NonNullable<BeginResult['required']>;
 

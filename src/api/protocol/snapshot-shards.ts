@@ -7,21 +7,12 @@
  * Before the release, the shards also agree on the commits across shards that they show; see required-
  * parts.ts.
  */
-import type { AccountState } from '../../../account/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
-import type { ApiContext } from '../../protocol/index.ts';
-import type { Catalog } from '../catalog/catalog.ts';
-import type { Namespace } from '../catalog/collection.ts';
-import { type Anchor, anchorsOf } from './placement.ts';
+import type { ContainerPath } from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
+import type { ApiContext } from './protocol.ts';
 import { RequiredParts } from './required-parts.ts';
-import type { SpanForecast } from './span-forecast.ts';
 
-/**
- * Opening a snapshot in more shards than this would burden the transactions that stay in one. So each shard
- * then opens its own when it is first read, unless the client asks for the read concern `snapshot`, or the
- * `SpanForecast` expects several shards.
- */
-const TOGETHER_MAX = 8;
 const HOLD_MS = 1_000;
 /**
  * Shorter than `HOLD_MS` by more than two monotonic clocks can drift apart, so every hold outlasts this wait.
@@ -32,64 +23,49 @@ export interface ShardsOptions {
   /** The id of the engine's open transaction. */
   readonly id: string;
   readonly lifetimeMs: number;
-  /** Whether the client has asked for the read concern `snapshot`. */
-  readonly isExact: boolean;
 }
 
-interface ShardServices extends Pick<ApiContext, 'engine' | 'runtime' | 'onFault'> {
-  readonly catalog: Catalog;
-  readonly shards: AnsweringShards;
-  readonly spans: SpanForecast;
+/** A partition by which a request reaches its shard. */
+export interface Anchor {
+  readonly path: ContainerPath;
+  readonly epkRange: EpkRange;
 }
+
+export interface SnapshotCompany {
+  /** The shards to open at one moment, given the first that are needed. Undefined if each opens alone. */
+  together(needed: ReadonlyMap<number, Anchor>): ReadonlyMap<number, Anchor> | undefined;
+  /** The shard has not opened its snapshot in time. */
+  noteSilent?(shard: number): void;
+  /** The snapshot has been read in several shards. */
+  noteSpan?(): void;
+}
+
+type ShardServices = Pick<ApiContext, 'engine' | 'runtime' | 'onFault'>;
 
 interface Opened {
-  readonly path: Namespace;
+  readonly path: ContainerPath;
   readonly begun: Promise<unknown>;
 }
 
-/** Tracks which shards are responsive, so that a new snapshot does not wait for those that are not. */
-export class AnsweringShards {
-  /** The shards that did not answer in time, each with whether a probe to it is in flight. */
-  readonly #silent = new Map<number, boolean>();
-  #known: { readonly containers: AccountState['containers']; readonly all: Map<number, Anchor> } | undefined;
-
-  list({ engine, catalog }: ShardServices): Map<number, Anchor> {
-    const { containers } = engine.account;
-    if (this.#known?.containers !== containers) {
-      const all = new Map(catalog.list().flatMap((one) => [...anchorsOf(one)]));
-      this.#known = { containers, all };
-    }
-    const answering = new Map(this.#known.all);
-    for (const [shard, isProbed] of this.#silent) {
-      const path = answering.get(shard)?.path;
-      answering.delete(shard);
-      if (path === undefined || isProbed) continue;
-      this.#silent.set(shard, true);
-      engine.items.endTransaction({ path, shard, transaction: 'probe' }).then(
-        () => this.#silent.delete(shard),
-        () => this.#silent.set(shard, false),
-      );
-    }
-    return answering;
-  }
-
-  noteSilent(shard: number): void {
-    if (!this.#silent.has(shard)) this.#silent.set(shard, false);
-  }
+/** The open transaction behind the name that an export knows. No name reaches a client's transaction. */
+export function snapshotNamed(name: string): string {
+  return `export ${name}`;
 }
 
 export class SnapshotShards {
   readonly #services: ShardServices;
   readonly #options: ShardsOptions;
+  readonly #company: SnapshotCompany;
   readonly #opened = new Map<number, Opened>();
   readonly #together = new Set<number>();
   readonly #entered = new Set<number>();
   readonly #parts = new RequiredParts();
   #opening: Promise<void> | undefined;
 
-  constructor(services: ShardServices, options: ShardsOptions) {
+  constructor(services: ShardServices, options: ShardsOptions, company: SnapshotCompany) {
     this.#services = services;
     this.#options = options;
+    this.#company = company;
   }
 
   /** The number of shards that have been read. */
@@ -124,7 +100,7 @@ export class SnapshotShards {
       [...needed].map(([shard, anchor]) => (this.#opened.get(shard) ?? this.#open(shard, anchor)).begun),
     );
     for (const shard of needed.keys()) this.#entered.add(shard);
-    if (this.#entered.size > 1) this.#services.spans.noteSpan(this.#services.runtime.monotonicMs());
+    if (this.#entered.size > 1) this.#company.noteSpan?.();
   }
 
   renew(): void {
@@ -144,16 +120,13 @@ export class SnapshotShards {
    * Opens the snapshot in all responsive shards at one moment. Undefined if that is not needed or too costly.
    */
   #openTogether(needed: ReadonlyMap<number, Anchor>): Promise<void> | undefined {
-    const { engine, shards: answering, spans, runtime } = this.#services;
-    if (engine.account.shards === undefined) return undefined;
-    const shards = new Map([...answering.list(this.#services), ...needed]);
-    const isLikely = spans.next(runtime.monotonicMs());
-    const isWanted = shards.size > 1 && (this.#options.isExact || isLikely || shards.size <= TOGETHER_MAX);
-    return isWanted ? this.#openHolding(shards) : undefined;
+    if (this.#services.engine.account.shards === undefined) return undefined;
+    const shards = this.#company.together(needed);
+    return shards !== undefined && shards.size > 1 ? this.#openHolding(shards) : undefined;
   }
 
   async #openHolding(shards: ReadonlyMap<number, Anchor>): Promise<void> {
-    const { runtime, shards: answering } = this.#services;
+    const { runtime } = this.#services;
     const endMs = runtime.monotonicMs() + REPLY_WAIT_MS;
     const awaited = new Set(shards.keys());
     await new Promise<void>((resolve) => {
@@ -171,7 +144,7 @@ export class SnapshotShards {
           () => noteReply(shard, false),
         );
     });
-    for (const shard of awaited) answering.noteSilent(shard);
+    for (const shard of awaited) this.#company.noteSilent?.(shard);
     // Ignore late replies: such a shard may have opened its snapshot after another shard's hold was released.
     awaited.clear();
     await this.#align(endMs);
