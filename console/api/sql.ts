@@ -2,7 +2,7 @@
 // Browsers offer Web Crypto only over HTTPS or on localhost.
 import { hmac } from '@noble/hashes/hmac';
 import { sha256 } from '@noble/hashes/sha2';
-import type { CqlColumn } from '../../src/cli/files/cql-csv.ts';
+import type { CqlColumn } from '../../src/cli/files/csv/cql-csv.ts';
 import { askForSignIn, hasStatus, type Reply, send, serverDate } from './http.ts';
 import type { Item } from './json.ts';
 import { listKeys } from './provider.ts';

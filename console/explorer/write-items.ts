@@ -1,7 +1,7 @@
 /** Runs the file writer of `orrery export` in the browser. It loads with the first download. */
 
-import { cqlRecord } from '../../src/cli/files/cql-csv.ts';
-import { escapeFormula } from '../../src/cli/files/csv-values.ts';
+import { cqlRecord } from '../../src/cli/files/csv/cql-csv.ts';
+import { escapeFormula } from '../../src/cli/files/csv/csv-values.ts';
 import type { Format } from '../../src/cli/files/item-rows.ts';
 import { cqlLines, csvText, jsonText, type Pages } from '../../src/cli/files/item-writer.ts';
 import { doubleText } from '../../src/cli/files/mongodump/bson-documents.ts';

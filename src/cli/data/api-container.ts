@@ -1,6 +1,6 @@
 /** A container of the MongoDB, Cassandra, Gremlin or Table API, as `POST /_statements` moves its items. */
 import type { Json, JsonObject } from '../../base/index.ts';
-import type { CqlColumn } from '../files/cql-csv.ts';
+import type { CqlColumn } from '../files/csv/cql-csv.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { statementBody, TOO_LARGE } from '../files/large-rows.ts';
 import { CommandError } from '../terminal.ts';

@@ -8,11 +8,11 @@ import {
   stringifyJson,
 } from '../../base/index.ts';
 import { CommandError, messageOf } from '../terminal.ts';
-import { type CqlColumn, type CqlOptions, cqlRows } from './cql-csv.ts';
-import { findLayout } from './csv-layout.ts';
-import { withQuoteRule } from './csv-quotes.ts';
-import { csvSource, keepingApostrophes, type RecordSource } from './csv-records.ts';
-import { type CsvOptions, type CsvTable, openCsv } from './csv-rows.ts';
+import { type CqlColumn, type CqlOptions, cqlRows } from './csv/cql-csv.ts';
+import { findLayout } from './csv/csv-layout.ts';
+import { withQuoteRule } from './csv/csv-quotes.ts';
+import { csvSource, keepingApostrophes, type RecordSource } from './csv/csv-records.ts';
+import { type CsvOptions, type CsvTable, openCsv } from './csv/csv-rows.ts';
 import { fromDynamo } from './dynamo-items.ts';
 import { refuseBySignature, refuseByText } from './foreign-formats.ts';
 import { graphsonRows, isGraphson } from './graphson.ts';

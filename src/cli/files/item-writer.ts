@@ -2,11 +2,11 @@
 import { stringify } from 'csv-stringify/sync';
 import { type Json, parseExact, stringifyJson } from '../../base/index.ts';
 import { CommandError } from '../terminal.ts';
-import { type CqlColumn, cqlRecord } from './cql-csv.ts';
-import { escapeFormula, hasTwoReadings } from './csv-values.ts';
+import { type CqlColumn, cqlRecord } from './csv/cql-csv.ts';
+import { escapeFormula, hasTwoReadings } from './csv/csv-values.ts';
+import { fieldPath, needsTextMark } from './csv/mongo-csv.ts';
 import type { OtherApi } from './item-ids.ts';
 import type { Format } from './item-rows.ts';
-import { fieldPath, needsTextMark } from './mongo-csv.ts';
 
 export type Pages = AsyncIterable<readonly string[]>;
 

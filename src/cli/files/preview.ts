@@ -1,6 +1,6 @@
 /** What `import --dry-run` and the console's upload show of a file. */
 import { doubleOf, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
-import type { CqlColumn } from './cql-csv.ts';
+import type { CqlColumn } from './csv/cql-csv.ts';
 import type { ItemRow, OtherApi } from './item-ids.ts';
 
 export interface PreviewColumn {

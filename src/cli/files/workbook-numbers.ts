@@ -13,7 +13,7 @@ import {
   TOKEN_ZERO,
   tokenize,
 } from 'numfmt';
-import type { Cell } from './csv-records.ts';
+import type { Cell } from './csv/csv-records.ts';
 
 const DAY_MS = 86_400_000;
 const DAY_ZERO_MS = { 1900: Date.UTC(1899, 11, 30), 1904: Date.UTC(1904, 0, 1) };

@@ -5,7 +5,7 @@
  */
 import { unzipSync } from 'fflate';
 import { CommandError, messageOf } from '../terminal.ts';
-import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
+import type { Cell, CsvRecord, RecordSource } from './csv/csv-records.ts';
 import { bytesInMemory, type FileBytes, SheetChoiceError, TextFile } from './text-file.ts';
 import { builtInFormat, numberReader, plainNumber, shortDate } from './workbook-numbers.ts';
 import { childNamed, type XmlElement, xmlElements } from './xml-elements.ts';

@@ -1,6 +1,7 @@
 /** The CSV of cqlsh's `COPY`: a backslash escapes, a header is optional, and the table types the cells. */
 
-import { CommandError } from '../terminal.ts';
+import { CommandError } from '../../terminal.ts';
+import { type BadRow, type Located, RowError, rowOrProblem, TextFile } from '../text-file.ts';
 import { givenDelimiter, isSpaced, type LayoutOptions } from './csv-layout.ts';
 import { fitsWidth, type QuoteOptions, type TableShape, withQuoteRule } from './csv-quotes.ts';
 import {
@@ -18,7 +19,6 @@ import {
   hasTwoReadings,
   unescapeFormula,
 } from './csv-values.ts';
-import { type BadRow, type Located, RowError, rowOrProblem, TextFile } from './text-file.ts';
 
 /** A column of a Cassandra table. `member` is its name in a row's JSON. */
 export interface CqlColumn {

@@ -1,5 +1,5 @@
 /** How the text of a CSV cell and a JSON value map to each other. */
-import { type Json, parseExact } from '../../base/index.ts';
+import { type Json, parseExact } from '../../../base/index.ts';
 
 export type DecimalMark = 'point' | 'comma';
 

@@ -1,7 +1,10 @@
 /** Reads a CSV file in two passes: the first decides how columns are typed, the second yields the rows. */
 
-import { type Json, parseExact, stringifyJson } from '../../base/index.ts';
-import { CommandError } from '../terminal.ts';
+import { type Json, parseExact, stringifyJson } from '../../../base/index.ts';
+import { CommandError } from '../../terminal.ts';
+import type { GraphOptions } from '../graph-rows.ts';
+import type { OtherApi, Pass } from '../item-ids.ts';
+import { type BadRow, type Located, RowError, rowOrProblem } from '../text-file.ts';
 import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
@@ -18,11 +21,8 @@ import {
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
-import type { GraphOptions } from './graph-rows.ts';
-import type { OtherApi, Pass } from './item-ids.ts';
 import { isMongoCsv, longIn, mongoDialect, needsTextMark, OBJECT_ID } from './mongo-csv.ts';
 import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
-import { type BadRow, type Located, RowError, rowOrProblem } from './text-file.ts';
 
 export interface CsvOptions extends LayoutOptions, GraphOptions, QuoteOptions {
   /** Undefined for NoSQL. */

@@ -1,4 +1,6 @@
 /** Decides the type of a CSV column from all its cells. */
+
+import type { Located } from '../text-file.ts';
 import {
   type DecimalMark,
   decimalMarkIn,
@@ -7,7 +9,6 @@ import {
   numberIn,
   typedValue,
 } from './csv-values.ts';
-import type { Located } from './text-file.ts';
 
 /** Cells that often appear among numbers without making a column text: no value, an error, or a unit. */
 const PLACEHOLDER =

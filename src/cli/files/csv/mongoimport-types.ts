@@ -1,11 +1,11 @@
 /** The headings of `mongoimport --columnsHaveTypes`, such as `zip.string()`. */
-import { type Json, parseExact } from '../../base/index.ts';
-import { CommandError } from '../terminal.ts';
+import { type Json, parseExact } from '../../../base/index.ts';
+import { CommandError } from '../../terminal.ts';
+import { DECIMAL } from '../graph-rows.ts';
+import { base64Of, doubleText } from '../mongodump/bson-documents.ts';
+import { RowError } from '../text-file.ts';
 import type { CellReader } from './csv-dialect.ts';
 import { dateParser } from './date-layouts.ts';
-import { DECIMAL } from './graph-rows.ts';
-import { base64Of, doubleText } from './mongodump/bson-documents.ts';
-import { RowError } from './text-file.ts';
 
 /** Its groups are the field, the type and the type's argument. */
 export const TYPED_HEADING =

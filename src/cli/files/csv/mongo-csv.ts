@@ -1,11 +1,11 @@
 /** What the CSV of `mongoexport`, `mongoimport` and Compass adds to plain CSV. */
-import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
+import { isJsonObject, type Json, type JsonObject, stringifyJson } from '../../../base/index.ts';
+import type { OtherApi } from '../item-ids.ts';
+import { RowError } from '../text-file.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import type { Cell } from './csv-records.ts';
 import { spellsNested } from './csv-values.ts';
-import type { OtherApi } from './item-ids.ts';
 import { integerIn, TYPED_HEADING, typedReader } from './mongoimport-types.ts';
-import { RowError } from './text-file.ts';
 
 export const OBJECT_ID = /^ObjectId\("?([\da-f]{24})"?\)$/i;
 

@@ -1,8 +1,8 @@
 /** CSV records with their line numbers. Each is parsed alone, so that a stray quote spoils only one. */
 
 import { CsvError, parse } from 'csv-parse/sync';
+import type { Located, TextFile } from '../text-file.ts';
 import { escapeFormula } from './csv-values.ts';
-import type { Located, TextFile } from './text-file.ts';
 
 export interface Cell {
   /** Without the spaces around an unquoted cell. */

@@ -1,5 +1,5 @@
 /** Parses dates by the layouts of mongoimport's typed headings: Go's, SQL Server's and Oracle's. */
-import { RowError } from './text-file.ts';
+import { RowError } from '../text-file.ts';
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 const FIELDS = {

@@ -2,9 +2,9 @@
  * Decides what a quote means between tabs or bars. Spreadsheets quote such cells as in CSV. Databases and
  * public data sets quote nothing, so a quote that begins one of their cells would swallow the lines below it.
  */
-import { CommandError } from '../terminal.ts';
+import { CommandError } from '../../terminal.ts';
+import type { TextFile } from '../text-file.ts';
 import { type Cell, type RecordSource, unquotedCells, unquotedSource } from './csv-records.ts';
-import type { TextFile } from './text-file.ts';
 
 export interface QuoteOptions {
   /** Whether a quote begins a quoted cell; detected unless given. */

@@ -1,8 +1,8 @@
 /** The CSV of Amazon Neptune's loader, in its formats for Gremlin and for openCypher. */
-import type { Json } from '../../base/index.ts';
-import { CommandError } from '../terminal.ts';
+import type { Json } from '../../../base/index.ts';
+import { CommandError } from '../../terminal.ts';
+import { type GraphOptions, GraphRows, graphValue } from '../graph-rows.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
-import { type GraphOptions, GraphRows, graphValue } from './graph-rows.ts';
 
 interface Column {
   /** What a system column gives: `id`, `label`, `from` or `to`. */

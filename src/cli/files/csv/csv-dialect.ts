@@ -1,6 +1,6 @@
-import type { Json } from '../../base/index.ts';
+import type { Json } from '../../../base/index.ts';
+import type { OtherApi } from '../item-ids.ts';
 import type { Cell } from './csv-records.ts';
-import type { OtherApi } from './item-ids.ts';
 
 /** Undefined gives no property. @throws RowError */
 export type CellReader = (cell: Cell) => Json | undefined;

@@ -1,5 +1,5 @@
 /** Finds the delimiter and the header of a CSV file. */
-import { CommandError } from '../terminal.ts';
+import { CommandError } from '../../terminal.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import { unescapeFormula } from './csv-values.ts';
 
