@@ -1,5 +1,6 @@
 /** An export or a copy that exits with 0 has whole transactions, whatever commits while it runs. */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { TableClient } from '@azure/data-tables';
@@ -19,7 +20,13 @@ const idOf = (n) => String(n).padStart(5, '0');
 const [FIRST, SECOND, LAST, NEW] = [0, 1, COUNT - 1, COUNT].map(idOf);
 const inHundreds = (items) =>
   Array.from({ length: COUNT / 100 }, (_, n) => items.slice(n * 100, n * 100 + 100));
-const balances = (stdout) => stdout.split('\n').map((line) => JSON.parse(line).balance);
+
+async function exported(name, endpoint) {
+  const file = `${await makeDataFolder()}/items.json`;
+  const run = await runCommand(['export', name, `--endpoint=${endpoint}`, `--to=${file}`]);
+  expect(run.stdout, run.stderr).toContain('exported');
+  return { ...run, balances: JSON.parse(readFileSync(file, 'utf8')).map(({ balance }) => balance) };
+}
 
 /** A proxy that runs `between` before it passes on the second request for a page of items. */
 async function pausing(server, between) {
@@ -110,14 +117,13 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     server = await ServerProcess.start({ flags: ['--regions=A', '--allow-faults', ...flags] });
   });
   afterAll(() => server.dispose());
-  const exportOf = async (name, between) =>
-    runCommand(['export', name, `--endpoint=${await pausing(server, between)}`]);
+  const exportOf = async (name, between) => exported(name, await pausing(server, between));
 
   test.each(Object.keys(APIS))('an export of the %s API shows the container at its start', async (api) => {
     const { name, transact } = await APIS[api](server, 'snapshot');
-    const { code, stdout, stderr } = await exportOf(name, transact);
+    const { code, balances, stderr } = await exportOf(name, transact);
     expect(code, stderr).toBe(0);
-    expect(balances(stdout)).toEqual(Array(COUNT).fill(100));
+    expect([balances.length, balances.filter((balance) => balance !== 100)]).toEqual([COUNT, []]);
   });
 
   test('an export that loses its snapshot fails only if a transaction has committed', async () => {
@@ -126,7 +132,7 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     const restart = () => faults.kill('A').then(() => faults.start('A'));
     const quiet = await exportOf(name, restart);
     expect(quiet.code, quiet.stderr).toBe(0);
-    expect(balances(quiet.stdout)).toHaveLength(COUNT);
+    expect(quiet.balances).toHaveLength(COUNT);
     const busy = await exportOf(name, () => transact().then(restart));
     expect(busy).toMatchObject({ code: 1, stderr: expect.stringMatching(PART) });
   });
@@ -149,12 +155,8 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     };
     const whole = await APIS.nosql(server, 'transfer');
     expect(await copy(whole.name, whole.transfer)).toMatchObject({ code: 0 });
-    const { stdout } = await runCommand(['export', whole.name, `--endpoint=${target.endpoint}`]);
-    expect(
-      balances(stdout)
-        .filter((balance) => balance !== 100)
-        .sort(),
-    ).toEqual([117, 83]);
+    const { balances } = await exported(whole.name, target.endpoint);
+    expect(balances.filter((balance) => balance !== 100).sort()).toEqual([117, 83]);
     for (const { name, transact } of [await APIS.nosql(server, 'move'), await APIS.mongo(server, 'spread')])
       expect(await copy(name, transact)).toMatchObject({ code: 1, stderr: expect.stringMatching(PART) });
   });

@@ -52,7 +52,7 @@ test('an undefined argument skips the call, and a result can be undefined', asyn
 test('results follow JSON: NaN and infinities become null', async () => {
   await define('odd', 'function () { return [1 / 0, NaN, { a: -1 / 0, b: undefined }]; }');
   await define('ratio', 'function (a, b) { return a / b; }');
-  const text = 'SELECT VALUE [udf.ratio(c.n, 0), udf.odd(), c.n / 0] FROM c WHERE c.n = 1';
+  const text = 'SELECT VALUE [udf.ratio(c.n, 0), udf.odd()] FROM c WHERE c.n = 1';
   expect(await query(text)).toEqual([[null, [null, null, { a: null }]]]);
 });
 

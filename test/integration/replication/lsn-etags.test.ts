@@ -5,7 +5,9 @@ test('change feed ETags stay LSNs through planned failovers, and lose nothing in
   const deployment = await RegionDeployment.open({ regions: ['A', 'B', 'C'], multipleWriteRegions: false });
   const after = async (region: string, etag: string) => {
     const page = await deployment.until(
-      deployment.items(region).changes({ path: PATH, mode: 'latest', start: { kind: 'etag', etag } }),
+      deployment
+        .items(region)
+        .changes({ path: PATH, mode: 'latest', start: { kind: 'etag', etag }, etagForm: 'number' }),
     );
     return { etag: page.etag, rows: page.rows.map((row) => JSON.parse(`${row}`)) };
   };
