@@ -147,8 +147,8 @@ export function Restores() {
             </p>
             {!takesRestores && (
               <p class="muted">
-                A continuous backup carries out the restores of this page, and none is running. Start one, or
-                use orrery restore.
+                The restores of this page need a backup policy or a continuous backup. The account has no
+                policy, and no backup is running. Set or start one, or use orrery restore.
               </p>
             )}
             {restores.length > 0 && (

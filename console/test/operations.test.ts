@@ -320,7 +320,7 @@ test('the backups page lists a drop, and restores the container', async () => {
   const link = '/dbs/lost/colls/orders';
   await client.create(`${link}/docs`, 'a');
   await visit('admin', { tab: 'backups' });
-  await see('none is running');
+  await see('no backup is running');
   const program = new URL('../../dist/cli/launch.cjs', import.meta.url).pathname;
   const argv = [program, 'backup', '--to', cwd, '--continuous', '--management', server.management];
   const backup = spawn(process.execPath, argv, { stdio: 'ignore' });
@@ -329,7 +329,7 @@ test('the backups page lists a drop, and restores the container', async () => {
     await new Promise((resolve) => backup.on('exit', resolve).kill());
     rmSync(cwd, { recursive: true });
   });
-  await page.getByText('none is running').waitFor({ state: 'detached' });
+  await page.getByText('no backup is running').waitFor({ state: 'detached' });
   expect((await client.ask('DELETE', link)).status).toBe(204);
   await click('Restore lost/orders');
   await inspect(page, 'restore-dialog');

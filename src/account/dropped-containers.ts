@@ -6,7 +6,7 @@
  * A region takes that version vector in the step in which it learns of the change, and from then on refuses
  * requests that had found the collection by the former name. The directory also remembers the names and last
  * writes of recently deleted collections, so a resumed stream can tell whether it has missed a write.
- * Containers of the other APIs are deleted at once.
+ * Containers of the other APIs are deleted at once, unless a backup policy keeps them (restore-window.ts).
  *
  * Rejected:
  * - Reading ahead just before the drop: it serves only the open streams of the dropping region.

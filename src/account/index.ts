@@ -83,6 +83,7 @@ export {
   writesUnder,
 } from './dropped-containers.ts';
 export type { FailoverReport, NamedHome, ReplicatedEntries } from './failover-report.ts';
+export type { IndexBuild, IndexGap } from './index-progress.ts';
 export { type AccountPlan, initialAccountState } from './initial-state.ts';
 export { isHiddenDatabase, isProbeContainer, PROBE_PATH, userContainers } from './probe-container.ts';
 export {
@@ -98,6 +99,14 @@ export {
   rangesOf,
 } from './ranges.ts';
 export { isRateLimited } from './rate-limit.ts';
+export {
+  type Definitions,
+  KEPT_DATABASE,
+  oldestRestorableMs,
+  type Period,
+  periodsOf,
+  RESTORE_WINDOW_VERSION,
+} from './restore-window.ts';
 export { CLOUD_FENCE, cloudFence, cloudOf, demandSameCloud, SOVEREIGN_CLOUDS } from './security/clouds.ts';
 export {
   demandWithinFences,
@@ -180,13 +189,12 @@ export type {
   ContainerRecord,
   DatabaseRecord,
   FormerName,
-  IndexBuild,
-  IndexGap,
   MergeRecord,
   MovePart,
   MoveRecord,
   OfferRecord,
   PartitionRecord,
+  PastContainer,
   Positions,
   PurgedName,
   RegionRecord,

@@ -4,6 +4,7 @@ import { containerRid, databaseRid, normalizeContainer, RID_NUMBER_MAX } from '.
 import { type Decision, nameTaken, stamp, step } from './commands/decision.ts';
 import { STAGING_DATABASE } from './commands/restores.ts';
 import { DROPPED_DATABASE } from './dropped-containers.ts';
+import { KEPT_DATABASE } from './restore-window.ts';
 import type { AccountState, ContainerRecord } from './state.ts';
 
 /** Users cannot create an id that contains '#'. */
@@ -16,9 +17,14 @@ export function isProbeContainer(container: ContainerRecord | undefined): boolea
   return container?.databaseRid === PROBE_DATABASE_RID;
 }
 
-/** Whether the database is the prober's, or that of the dropped or the staged containers. */
+/** Whether the database is the prober's, or that of the dropped, the kept or the staged containers. */
 export function isHiddenDatabase(rid: string | undefined): boolean {
-  return rid === PROBE_DATABASE_RID || rid === DROPPED_DATABASE.rid || rid === STAGING_DATABASE.rid;
+  return (
+    rid === PROBE_DATABASE_RID ||
+    rid === DROPPED_DATABASE.rid ||
+    rid === KEPT_DATABASE.rid ||
+    rid === STAGING_DATABASE.rid
+  );
 }
 
 /** All containers except those of the hidden databases. */

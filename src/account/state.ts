@@ -18,6 +18,7 @@ import type {
   Throughput,
 } from '../resource/index.ts';
 import type { FailoverReport } from './failover-report.ts';
+import type { IndexBuild, IndexGap } from './index-progress.ts';
 import type { GeoFence } from './security/geo-fence.ts';
 import type { Security } from './security/security.ts';
 
@@ -208,7 +209,7 @@ export interface ContainerRecord {
   readonly firstRid?: string;
   /** For a MongoDB collection: the names that it had before recent renames or its drop, oldest first. */
   readonly formerNames?: readonly FormerName[];
-  /** Set while the container is dropped, and kept for its change streams. See dropped-containers.ts. */
+  /** Set while the container is dropped but kept: see dropped-containers.ts and restore-window.ts. */
   readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
   /** Set while a restore fills the container: what it becomes then. See commands/restores.ts. */
   readonly staged?: { readonly databaseRid: string; readonly definition: ContainerDefinition };
@@ -218,33 +219,33 @@ export interface ContainerRecord {
   readonly gaps?: readonly IndexGap[];
 }
 
-/** A region may lack the writes or rows that a global secondary index needs, from `sinceMs` on. */
-export interface IndexGap {
-  readonly region: string;
+/** How far back the account can restore by itself; see restore-window.ts. */
+export interface RestoreWindow {
+  /** 0 once the policy has been turned off. */
+  readonly keepMs: number;
+  /** Nothing is kept from before this Unix millisecond. */
   readonly sinceMs: number;
-  /** Whether the index of other regions depends on this one. */
-  readonly affectsAll: boolean;
 }
 
-/** The state of the builder of a global secondary index. */
-export interface IndexBuild {
-  readonly status: 'InitialBuildAfterCreate' | 'InitialBuildAfterRestore' | 'Active';
-  /** The progress of the pass; 100 without one. */
-  readonly percent: number;
-  readonly lagSeconds: number;
-  /** The time of this report, in Unix milliseconds. */
-  readonly reportedMs?: number;
-  /** Set for good once the source has had a time to live: rows then expire with their items. */
-  readonly expiresRows?: true;
-  /** The circumstances in which the positions below are valid. */
-  readonly basis: string;
-  /** Positions in the two containers' change feeds. */
-  readonly sourceEtag: string;
-  readonly indexEtag: string;
-  /** Set while the builder reads all items and rows. */
-  readonly pass?: { readonly isInIndex: boolean; readonly continuation?: string; readonly readCount: number };
-  /** How many more items the source is known to have than the index. */
-  readonly surplus?: number;
+/** A container without its partitions, which only the present record has. */
+export type PastContainer = Pick<
+  ContainerRecord,
+  'rid' | 'databaseRid' | 'etag' | 'ts' | 'definition' | 'home'
+>;
+
+/** The records as they were before a change, and the rids of those that it created. */
+export type Undoing<T> = { readonly put: readonly T[]; readonly removed: readonly string[] };
+
+/** The edits that undo one change. */
+export interface PastStep {
+  /** The revision of the change, in digits, so that a table of steps has their order. */
+  readonly rid: string;
+  readonly atMs: number;
+  readonly databases?: Undoing<DatabaseRecord>;
+  readonly containers?: Undoing<PastContainer>;
+  readonly offers?: Undoing<OfferRecord>;
+  readonly scripts?: Undoing<ScriptRecord>;
+  readonly access?: Undoing<AccessRecord>;
 }
 
 /** A name that a container had, and the writes that it got under that name. */
@@ -396,6 +397,9 @@ export interface AccountState {
   readonly totalThroughputLimit?: number;
   /** For how long every NoSQL container keeps all versions of its items; 0 or undefined for not at all. */
   readonly historyMinutes?: number;
+  /** What the backup policy keeps; see restore-window.ts. Both are undefined until there is a policy. */
+  readonly restoreWindow?: RestoreWindow;
+  readonly past?: Readonly<Record<string, PastStep>>;
   /** In a cluster: the regions that were wiped, and serve no client until they have caught up. */
   readonly wiped?: readonly string[];
   /** The MongoDB databases that were dropped recently, oldest first. */

@@ -103,6 +103,13 @@ export async function latestPolicies(
   return { ...(geoFences && { geoFences }), ...(security && { security }) };
 }
 
+/** The account in one shard and with new origins, as a restore of its present containers needs it. */
+export function asRestored(sharded: AccountState): AccountState {
+  const state = withoutShards(sharded);
+  const fencing = { ...state.fencing, isDue: false };
+  return withNewOrigins({ ...state, fencing, ...restoredOriginsOf(sharded) });
+}
+
 /** An origin that was offline in a shard may have prepared writes that later ones have overtaken. */
 function restoredOriginsOf(state: AccountState): Pick<AccountState, 'restoredOrigins' | 'restoredShards'> {
   const { shards } = state;

@@ -12,12 +12,13 @@
  * - `backup-writer.ts` runs the passes, and `backup-service.ts` answers them on the server.
  * - `restore.ts` takes each partition's newest checkpoint before the requested time, and the later entries up
  *   to that time whose causal dependencies are included. The result is a new account.
- * - `live` restores one database or container into a running account.
+ * - `live` restores one database or container into a running account: from a backup, or from what the
+ *   account keeps under a backup policy.
  * - `prune.ts` drops what no restore within the retention period needs.
  * - `backup-place.ts` opens a folder or a bucket, and `bucket-blobs.ts` stores blobs as S3 objects.
  * - `encrypted-backup.ts` encrypts the blobs of either place.
  *
- * The server never writes the backup itself: the management listener could then write to any path, and only
+ * The server never writes a backup itself: the management listener could then write to any path, and only
  * on its own machine. A chain cannot continue from another region's log, whose order differs. The directory
  * keeps its changes only since its last snapshot, so a snapshot between two passes begins a new chain too.
  *
@@ -33,6 +34,7 @@ export type { BackupProgress } from './backup-progress.ts';
 export { serveBackup } from './backup-service.ts';
 export { type BackupSummary, BackupWriter } from './backup-writer.ts';
 export { BucketBlobs } from './bucket-blobs.ts';
+export { KeptRestores } from './live/kept-restores.ts';
 export { restoreIntoAccount } from './live/live-restore.ts';
 export { RestoreTarget } from './live/restore-target.ts';
 export { planRestore, restoreRegion } from './restore.ts';

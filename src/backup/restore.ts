@@ -139,14 +139,23 @@ export async function planRestore(
   };
 }
 
-/** Deletes the containers that were kept for change streams, or that a restore was filling. */
-function withoutHidden(account: AccountState, timeMs: number): AccountState {
+/** Deletes the containers that were kept after their drop, or that a restore was filling. */
+function withoutHidden(whole: AccountState, timeMs: number): AccountState {
+  const account = withoutRestoreWindow(whole, timeMs);
   const records = Object.values(account.containers);
   const rids = records.filter(({ staged }) => staged).map(({ rid }) => rid);
   const state =
     rids.length === 0 ? account : applyCommand(account, { kind: 'discardRestored', rids, timeMs }).state;
   if (!records.some(({ dropped }) => dropped)) return state;
   return applyCommand(state, { kind: 'purgeDropped', isUrgent: true, timeMs }).state;
+}
+
+/** A backup does not carry the provider's settings, and so not the policy either. */
+function withoutRestoreWindow(account: AccountState, timeMs: number): AccountState {
+  if (account.restoreWindow === undefined) return account;
+  const closed = applyCommand(account, { kind: 'moveRestoreWindow', keepMs: 0, timeMs }).state;
+  const { restoreWindow: _window, past: _past, ...state } = closed;
+  return state;
 }
 
 /** The checkpoints and entries that the chain has of these containers. */
@@ -162,7 +171,7 @@ function blobsOfSome(
 }
 
 /** A fast clock also moves the dates of other regions' writes, because their hybrid clocks follow it. */
-function skewWarnings(skews: readonly ClockSkew[], atMs: number): string[] {
+export function skewWarnings(skews: readonly ClockSkew[], atMs: number): string[] {
   return skews
     .filter(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs)
     .map(

@@ -17,7 +17,7 @@ interface StorageRow {
 
 /** Why log is kept from being trimmed, by the kind of holder. Regions and backups have their own fields. */
 const HOLDS = {
-  retention: 'log kept for the change feed retention of',
+  retention: 'log kept for the retention of',
   handover: 'log kept beyond --log-keep for a handover to',
   standby: 'log kept for the standby',
   split: 'log kept for a split of',

@@ -7,7 +7,6 @@ import type { Alerts } from './alerts.ts';
 import type { AccountEvent } from './events.ts';
 import type { Documents } from './files.ts';
 import { DAY_MS, HOUR_MS, MINUTE_MS } from './history.ts';
-import { type Lifetime, lifetimesOf, type NotedLifetimes, withChange } from './lifetimes.ts';
 import { summaryOf } from './summary.ts';
 import type { Samples } from './tier.ts';
 
@@ -15,7 +14,7 @@ import type { Samples } from './tier.ts';
 export interface BackupPolicy {
   /** The time between two backups; 0 for a continuous one. */
   readonly intervalMs: number;
-  /** How far back restores must reach. */
+  /** How far back restores must reach; 0 for a policy that asks for nothing. */
   readonly retentionMs: number;
 }
 
@@ -31,12 +30,11 @@ export type RecordedDrop = Omit<ContainerDrop, 'rid'> & { readonly atMs: number 
 
 interface Stored {
   readonly newest?: { readonly coveredMs: number; readonly isContinuous: boolean };
-  readonly policy?: BackupPolicy & { readonly sinceMs: number };
+  readonly policy?: (BackupPolicy & { readonly sinceMs: number }) | undefined;
   /** The default rule is made once, so that an operator can change or delete it. */
   readonly hasRule?: true;
   /** Newest first. */
   readonly drops: readonly RecordedDrop[];
-  readonly lifetimes?: NotedLifetimes;
 }
 
 const FILE = 'backups';
@@ -80,15 +78,6 @@ export class Backups {
     };
   }
 
-  /** Whether the account has a continuous backup, or a policy that asks for one. */
-  get isContinuous(): boolean {
-    return this.#stored.policy?.intervalMs === 0 || this.#stored.newest?.isContinuous === true;
-  }
-
-  lifetimes(state: AccountState): Lifetime[] {
-    return lifetimesOf(state, this.#stored.lifetimes ?? {});
-  }
-
   get policy(): BackupPolicy | undefined {
     return this.#stored.policy;
   }
@@ -125,9 +114,6 @@ export class Backups {
 
   noteChange(before: AccountState, change: AccountChange): void {
     const atMs = Math.floor(change.atMs ?? this.#runtime.nowMs());
-    const { lifetimes: noted = {} } = this.#stored;
-    const lifetimes = this.isContinuous ? withChange(noted, before, change, atMs) : noted;
-    if (lifetimes !== noted) this.#stored = { ...this.#stored, lifetimes };
     const added = dropsBy(before, change).map(({ rid: _, ...drop }) => ({ ...drop, atMs }));
     if (added.length > 0)
       this.#stored = { ...this.#stored, drops: [...added, ...this.drops].slice(0, DROPS_MAX) };
@@ -135,7 +121,7 @@ export class Backups {
 
   async setPolicy(policy: BackupPolicy): Promise<void> {
     const sinceMs = this.#stored.policy?.sinceMs ?? Math.floor(this.#runtime.nowMs());
-    this.#stored = { ...this.#stored, policy: { ...policy, sinceMs } };
+    this.#stored = { ...this.#stored, policy: policy.retentionMs > 0 ? { ...policy, sinceMs } : undefined };
     await this.save(true);
   }
 

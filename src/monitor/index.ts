@@ -61,7 +61,6 @@ export {
   type Series,
   type TimeSpan,
 } from './history.ts';
-export type { Lifetime } from './lifetimes.ts';
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
 export { type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 export type { LatencyKind, ListenerCounts } from './request-latencies.ts';

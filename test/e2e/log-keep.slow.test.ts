@@ -35,7 +35,7 @@ test('neither a retention nor a dead region keeps the log of a busy container', 
   });
   const status = orrery('status', '--management', ready.management);
   await status.done;
-  expect(status.output).toContain('log kept for the change feed retention of d/kept');
+  expect(status.output).toContain('log kept for the retention of d/kept');
 
   expect((await manage(ready, 'POST', '/faults/quiesce', { timeoutMs: 90_000 })).json).toEqual({
     equal: true,

@@ -73,6 +73,19 @@ async function checkTemplates() {
   assert.equal(await query('deployment operation group list -g retail -n table', 'length(@)'), 3);
 }
 
+async function checkRestore() {
+  const account = '-g retail -n kept';
+  const policy = `cosmosdb create ${account} --locations regionName=australiaeast`;
+  assert.equal(await query(policy, 'backupPolicy.periodicModeProperties.backupRetentionIntervalInHours'), 0);
+  const update = `cosmosdb update ${account} --backup-policy-type Continuous`;
+  assert.equal(await query(update, 'backupPolicy.type'), 'Continuous');
+  await run('az cosmosdb sql database create -g retail -a kept -n d');
+  const at = new Date().toISOString();
+  await run('az cosmosdb sql database delete -g retail -a kept -n d --yes');
+  await run(`az cosmosdb restore -g retail -a kept -n before -l australiaeast -t ${at}`);
+  assert.deepEqual(await query('cosmosdb sql database list -g retail -a before', '[].name'), ['d']);
+}
+
 async function checkGenericCommands() {
   const [id] = await query('resource list -g retail -n shop', '[].id');
   assert.equal(
@@ -94,6 +107,7 @@ try {
     assert.deepEqual(await query(`cosmosdb ${command} -g retail`, path), expected);
   await checkTemplates();
   await checkGenericCommands();
+  await checkRestore();
   await run('az cosmosdb keys regenerate -g retail -n shop --key-kind secondary');
   await run('az cosmosdb delete -g retail -n shop --yes');
   assert.equal(JSON.parse(await run('az cosmosdb check-name-exists -n shop')), false);

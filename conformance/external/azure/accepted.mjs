@@ -5,7 +5,7 @@
 export const ACCEPTED = [
   [
     /^cosmosdb_\w*restore\w* (PUT|GET) databaseAccounts status 200, ours 40[04]/,
-    'The provider does not restore a whole account: orrery restore does',
+    "The request names Azure's instance of the source account, and a time in 2022",
   ],
   [
     /^cosmosdb_gremlin_graph (PUT|GET) graphs (status 200, ours 40[04]|\.value\.length)/,
@@ -52,7 +52,7 @@ export const ACCEPTED = [
   ],
   [
     /restorableSql\w+ \.value\[\]\.properties\.resource\.(database|container)\./,
-    "An event has the present definition, without Azure's internal settings",
+    "An event has the last definition, without Azure's internal settings",
   ],
   [
     /(uniqueKeyPolicy \{"uniqueKeys":\[\]\}|ignoreMissingVNetServiceEndpoint false), ours undefined/,
@@ -73,6 +73,10 @@ export const ACCEPTED = [
   [
     /"ascii", ours "Ascii"|"lastWriterWins", ours "LastWriterWins"/,
     "Only the letter case differs: a column's type is as declared, and a mode canonical",
+  ],
+  [
+    /backupPolicy\.periodicModeProperties\.backup\w+ .*, ours (0|undefined)$/,
+    'An account that names no backup policy keeps nothing, and shows that',
   ],
   [/restorable\w+ \.value\[\]\.(id|name) /, 'The server names its events'],
   [/restorable\w+Resources \.value\.length/, 'The request asks what existed in 2022'],

@@ -42,6 +42,7 @@ import { allot, checkMatch, type Decision, find, nameTaken, stamp, step } from '
 import { reportFailover, withMovedHomes } from './failover-reports.ts';
 import { decideFormerName, endDatabase, endNames, type FormerNameCommand, findLive } from './former-names.ts';
 import { beginMerge, reportMerge } from './merges.ts';
+import { keepingPast, moveRestoreWindow, type RestoreWindowCommand } from './past.ts';
 import { decidePolicy } from './policies.ts';
 import { decideRegions, markWiped, renewAllOrigins, renewOrigin } from './region-commands.ts';
 import { renameContainer } from './rename-container.ts';
@@ -62,10 +63,18 @@ import { truncateContainer } from './truncate-container.ts';
 /** The most containers that may share the throughput of one database. */
 const SHARED_CONTAINERS_MAX = 25;
 
-/** @throws DatabaseError when the command is not allowed in the view's state. */
-export function decide<C extends Command>(view: AccountView, command: C): Decision<CommandResult<C>> {
-  const decision =
+/**
+ * `nowMs` dates the change in the account's past.
+ * @throws DatabaseError when the command is not allowed in the view's state.
+ */
+export function decide<C extends Command>(
+  view: AccountView,
+  command: C,
+  nowMs: number = ('timeMs' in command && command.timeMs) || 0,
+): Decision<CommandResult<C>> {
+  const plain =
     view.state.shards === undefined ? decideAny(view, command) : decideInAllShards(view, command, decideAny);
+  const decision = keepingPast(view.state, plain, nowMs);
   checkThroughputLimit(view.state, decision.change);
   checkServerless(view.state, decision.change);
   const whole = withTerms(view.state, abortingOvertakenMoves(view.state, decision));
@@ -153,6 +162,7 @@ function decideUpkeep(
     | HomeCommand
     | FormerNameCommand
     | RestoreCommand
+    | RestoreWindowCommand
     | MoveCommand
     | RegionCommand
     | Resizing,
@@ -181,6 +191,8 @@ function decideUpkeep(
     case 'publishRestored':
     case 'discardRestored':
       return decideRestore(view, command);
+    case 'moveRestoreWindow':
+      return moveRestoreWindow(view.state, command);
     case 'beginMove':
     case 'reportMove':
     case 'extendMove':

@@ -2,6 +2,7 @@ import type { Origin } from '../../causality/index.ts';
 import type { ContainerDefinition, Model, ScriptDefinition, Throughput } from '../../resource/index.ts';
 import type { HomeCommand } from '../deciders/home-commands.ts';
 import type { FailoverReport } from '../failover-report.ts';
+import type { IndexBuild, IndexGap } from '../index-progress.ts';
 import type { MoveCommand } from '../shards/moves.ts';
 import type {
   AccessRecord,
@@ -9,8 +10,6 @@ import type {
   ContainerRecord,
   DatabaseRecord,
   Handover,
-  IndexBuild,
-  IndexGap,
   MergeRecord,
   MoveRecord,
   OfferRecord,
@@ -24,6 +23,7 @@ import type { AccessCommand } from './access.ts';
 import type { TakeOverCommand } from './fencing.ts';
 import type { FormerNameCommand } from './former-names.ts';
 import type { MergeReport } from './merges.ts';
+import type { RestoreWindowCommand } from './past.ts';
 import type { PolicyCommand } from './policies.ts';
 import type { RestoreCommand } from './restores.ts';
 import type { RoleCommand } from './role-commands.ts';
@@ -228,6 +228,7 @@ export type Command =
   | TrimCommand
   | FormerNameCommand
   | RestoreCommand
+  | RestoreWindowCommand
   | AccessCommand
   | PolicyCommand
   | RegionCommand;
@@ -351,6 +352,7 @@ export interface CommandResults {
   readonly reportFormerNames: undefined;
   readonly keepDropped: undefined;
   readonly purgeDropped: undefined;
+  readonly moveRestoreWindow: undefined;
   readonly publishRestored: undefined;
   readonly discardRestored: undefined;
   readonly announceTrim: undefined;

@@ -79,10 +79,12 @@ export function reportOnIndex(
 }
 
 /** The time to live of a container's partitions. Each region hides the expired rows of an index by itself. */
-export function expiryOf({ definition, build }: ContainerRecord): {
+export function expiryOf({ definition, build, dropped }: ContainerRecord): {
   defaultTtl: number | undefined;
   ttlPath: string | undefined;
 } {
+  // A restore without expiry needs the items that were there at the drop.
+  if (dropped !== undefined) return { defaultTtl: undefined, ttlPath: undefined };
   if (build?.expiresRows) return { defaultTtl: -1, ttlPath: undefined };
   return { defaultTtl: definition.defaultTtl, ttlPath: ttlPathOf(definition) };
 }

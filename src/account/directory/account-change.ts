@@ -5,6 +5,7 @@ import type {
   ContainerRecord,
   DatabaseRecord,
   OfferRecord,
+  PastStep,
   ScriptRecord,
   ShardRecord,
 } from '../state.ts';
@@ -41,6 +42,7 @@ export interface AccountChange {
       | 'burstCapacity'
       | 'totalThroughputLimit'
       | 'historyMinutes'
+      | 'restoreWindow'
       | 'handover'
       | 'writerTerms'
       | 'fencing'
@@ -73,6 +75,7 @@ export interface AccountChange {
   readonly offers?: Edits<OfferRecord>;
   readonly scripts?: Edits<ScriptRecord>;
   readonly access?: Edits<AccessRecord>;
+  readonly past?: Edits<PastStep>;
 }
 
 /**
@@ -102,6 +105,7 @@ export function withChanges(state: AccountState, changes: readonly AccountChange
       scripts: edit(next.scripts, change.scripts),
       ...(change.shards && { shards: Object.assign([...(next.shards ?? [])], change.shards) }),
       ...(change.access && { access: edit(next.access ?? {}, change.access) }),
+      ...(change.past && { past: edit(next.past ?? {}, change.past) }),
     };
   }
   return next;

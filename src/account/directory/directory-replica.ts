@@ -113,13 +113,14 @@ export class DirectoryReplica extends AccountView implements Directory {
 }
 
 function difference(from: AccountState, to: AccountState): AccountChange {
-  const edits: Omit<Required<AccountChange>, 'fields' | 'atMs' | 'shards'> = {
+  const edits: Omit<Required<AccountChange>, 'fields' | 'atMs' | 'shards' | 'past'> = {
     revision: to.revision,
     databases: editsOf(from.databases, to.databases),
     containers: editsOf(from.containers, to.containers),
     offers: editsOf(from.offers, to.offers),
     access: editsOf(from.access ?? {}, to.access ?? {}),
     scripts: editsOf(from.scripts, to.scripts),
+    ...(to.past && { past: editsOf(from.past ?? {}, to.past) }),
   };
   const names = Object.keys({ ...from, ...to }) as (keyof AccountState)[];
   const changed = names.filter((name) => !(name in edits) && !isDeepStrictEqual(from[name], to[name]));

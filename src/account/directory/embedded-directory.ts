@@ -113,14 +113,15 @@ class EmbeddedDirectory extends AccountView implements Directory {
   }
 
   #decide<C extends Command>(command: C): { result: CommandResult<C> } | { refusal: unknown } {
+    const atMs = this.#runtime.nowMs?.();
     let decision: { change: AccountChange; result: CommandResult<C> };
     try {
-      decision = decide(this.#head, command);
+      decision = decide(this.#head, command, atMs);
     } catch (refusal) {
       return { refusal };
     }
     const { result } = decision;
-    const change = { ...decision.change, atMs: this.#runtime.nowMs?.() };
+    const change = { ...decision.change, atMs };
     const entry = encodeChange(change);
     // Refuse it here, because a failed append closes the directory. A body can grow severalfold when encoded
     // again.

@@ -14,6 +14,7 @@ import type { AccountView } from '../account-view.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { mustTakeOver } from '../commands/fencing.ts';
 import { withChanges } from '../directory/account-change.ts';
+import { DROPPED_DATABASE } from '../dropped-containers.ts';
 import { isProbeContainer } from '../probe-container.ts';
 import { changeOf, type ListedRange, lineagesOf, rangeById, rangeIdOf } from '../ranges.ts';
 import type {
@@ -102,7 +103,8 @@ export function moveObstacle(
 ): string | undefined {
   const container = state.containers[containerRid];
   const partition = container?.partitions.find(({ number }) => number === source);
-  if (container === undefined || container.dropped || partition === undefined) return 'it is gone';
+  if (container === undefined || partition === undefined) return 'it is gone';
+  if (container.databaseRid === DROPPED_DATABASE.rid) return 'it is gone';
   const range = rangeById(container, rangeIdOf(partition));
   const change = changeOf(container, range);
   if (change !== undefined) return `it is being ${change}`;

@@ -9,6 +9,7 @@ import type { Command } from '../commands/command.ts';
 import { type Decision, step } from '../commands/decision.ts';
 import { isProbeContainer, userContainers } from '../probe-container.ts';
 import { rangesOf } from '../ranges.ts';
+import { KEPT_DATABASE } from '../restore-window.ts';
 import type { AccountState, ContainerRecord } from '../state.ts';
 import { homeShard, isUnshardedCollection } from './homes.ts';
 import { isBusy, type MoveCommand, moveObstacle, movesOf } from './moves.ts';
@@ -92,7 +93,8 @@ export function drainingMove(
   const { state } = account;
   const isFree = (shard: number): boolean => !isBusy(state, shard) && isServed(shard);
   if (!shardNumbers(state).some((shard) => isShardDraining(state, shard) && isFree(shard))) return undefined;
-  const containers = userContainers(state);
+  const kept = Object.values(state.containers).filter((one) => one.databaseRid === KEPT_DATABASE.rid);
+  const containers = [...userContainers(state), ...kept];
   const totals = rangeCounts(state, containers);
   for (const container of containers) {
     for (const { id, partitions } of rangesOf(container)) {

@@ -22,7 +22,7 @@ export interface RestoreResult {
   readonly isPartial?: boolean;
 }
 
-/** A restore that a continuous backup runs for the console or the provider, or one of `orrery restore`. */
+/** A restore that the console or the provider has ordered, or one of `orrery restore`. */
 export interface RestoreJob extends RestoreOrder {
   readonly id: string;
   readonly requestedMs: number;
@@ -37,10 +37,13 @@ export interface RestoreJob extends RestoreOrder {
 export interface RestoreOrders {
   /** The latest jobs, newest first. */
   list(): readonly RestoreJob[];
-  /** Whether a continuous backup is there to take an order. */
+  /** Whether a backup policy or a continuous backup is there to serve an order. */
   readonly isAvailable: boolean;
-  /** @throws DatabaseError `BadRequest` unless `isAvailable`. */
-  add(order: RestoreOrder): RestoreJob;
+  /**
+   * With `source`, it restores what the backup policy of that other account keeps.
+   * @throws DatabaseError `BadRequest` if neither a policy nor a continuous backup can serve the order.
+   */
+  add(order: RestoreOrder, source?: RestoreOrders): RestoreJob;
 }
 
 const TIME = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;

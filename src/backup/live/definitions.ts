@@ -9,11 +9,10 @@ import { type AccountState, accessOf, type ContainerRecord } from '../../account
 import type { RestoredContainer, RestoredDatabase, RestoredUser } from '../../api/management/index.ts';
 import type { RestoreOrder } from '../../api/protocol/index.ts';
 import { TABLE_LAYOUT } from '../../api/protocol/index.ts';
-import { assert } from '../../base/index.ts';
 import type { ContainerDefinition, Model } from '../../resource/index.ts';
 import { BackupError } from '../backup-catalog.ts';
 import { withTtlDisabled } from '../disable-ttl.ts';
-import type { RestorePlan } from '../restore.ts';
+import type { Selection } from './selection.ts';
 import { usersOf } from './users.ts';
 
 /** An API would not show a database or container with another name. */
@@ -36,14 +35,11 @@ export interface Definitions {
 
 /** @throws BackupError for a new name that the API does not allow. */
 export async function restoredDefinitions(
-  plan: RestorePlan,
-  indexes: readonly ContainerRecord[],
+  { plan, database: source, indexes }: Selection,
   order: RestoreOrder,
 ): Promise<Definitions> {
   const state = order.disableTtl ? await withTtlDisabled(plan.state, plan.atMs) : plan.state;
   const records = Object.values(state.containers);
-  const source = state.databases[records[0]?.databaseRid ?? ''];
-  assert(source !== undefined, 'a plan has a container, and its database');
   const target = targetOf(order);
   const containers: RestoredContainer[] = [];
   for (const record of records) {
@@ -94,7 +90,7 @@ function throughputOf({ offers }: AccountState, rid: string): RestoredContainer[
 
 function partsOf(
   state: AccountState,
-  { rid }: ContainerRecord,
+  { rid }: Pick<ContainerRecord, 'rid'>,
   definition: ContainerDefinition,
 ): RestoredContainer {
   const scripts = Object.values(state.scripts).filter(({ containerRid }) => containerRid === rid);

@@ -1,6 +1,7 @@
 /**
  * Restores a database or a container into a running account. This process reads the backup, with its own
- * credentials and keys, and sends the items. The server never learns where the backup is.
+ * credentials and keys, and sends the items. The server never learns where the backup is. For a restore
+ * without a backup, the server plays both parts; see kept-restores.ts.
  *
  * The server first *stages* the containers: it creates them hidden. This process then rebuilds the items in a
  * temporary folder, loads them in batches, and waits until the regions have them. At last the server
@@ -26,7 +27,7 @@ import { decrypted } from '../encrypted-backup.ts';
 import { type RestorePlan, restoreRegion } from '../restore.ts';
 import { restoredDefinitions } from './definitions.ts';
 import { type CallServer, callsThrough } from './restore-calls.ts';
-import { nameOf, planSelection } from './selection.ts';
+import { nameOf, planSelection, type Selection } from './selection.ts';
 
 export interface BackupSource {
   readonly runtime: Runtime;
@@ -87,54 +88,66 @@ export async function restoreAnnounced(options: LiveRestore): Promise<RestoreRes
   }
 }
 
-/** The containers appear all or none, and then the users. @throws BackupError, and the errors of `ask` */
+/** Restores from a backup. @throws as `restoreSelection` */
 export async function restoreIntoAccount(
   options: LiveRestore,
   once: CallServer = callsThrough(options.runtime, options.ask, nameOf(options.order)),
 ): Promise<RestoreResult> {
-  const { runtime, order, read } = options;
-  const call = patient(runtime, once);
-  const report = throttled(runtime, options.onProgress);
-  const during = (phase: string) => (doneBytes: number, totalBytes: number) =>
-    report({ phase, doneBytes, totalBytes });
   // The last writes before a drop of a moment ago reach a continuous backup with its next pass.
   await once('awaitBackups');
-  return read(async (blobs) => {
-    const { plan, indexes } = await planSelection(blobs, order, during('verifying'));
-    const { database, users, ...others } = await restoredDefinitions(plan, indexes, order);
-    const rids = await call('stage', database);
-    const stopRenewing = every(runtime, RENEW_MS, () => once('renew', rids));
-    try {
-      const itemCounts = await copyItems({ ...options, plan, rids, call, during });
-      const late = await awaitRegions(runtime, call, rids);
-      const { warnings, lacksIndexes = false } = await call('publish', {
-        itemCounts,
-        indexes: others.indexes,
-        homes: homesOf(plan, order, rids),
-      });
-      const leftOut: string[] = [];
-      for (const user of users) leftOut.push(...(await call('addUser', { database: database.id, user })));
-      return {
-        atMs: plan.dataMs,
-        containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
-        itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
-        warnings: [...plan.warnings, ...warnings, ...leftOut, ...late],
-        isPartial: plan.isPartial || lacksIndexes || leftOut.length > 0,
-      };
-    } catch (error) {
-      // If this fails too, the server discards the containers when they are no longer renewed.
-      await once('discard', rids).catch(() => undefined);
-      throw error;
-    } finally {
-      stopRenewing();
-    }
+  return options.read(async (blobs) => {
+    const selection = await planSelection(blobs, options.order, reporting(options)('verifying'));
+    return restoreSelection(options, selection, once);
   });
 }
 
-function homesOf({ state }: RestorePlan, order: RestoreOrder, rids: readonly string[]): RestoredHomes {
-  const records = Object.values(state.containers);
+function reporting({ runtime, onProgress }: Omit<LiveRestore, 'read'>): Copying['during'] {
+  const report = throttled(runtime, onProgress);
+  return (phase) => (doneBytes, totalBytes) => report({ phase, doneBytes, totalBytes });
+}
+
+/** The containers appear all or none, and then the users. @throws BackupError, and the errors of `ask` */
+export async function restoreSelection(
+  options: Omit<LiveRestore, 'read'>,
+  selection: Selection,
+  once: CallServer = callsThrough(options.runtime, options.ask, nameOf(options.order)),
+): Promise<RestoreResult> {
+  const { runtime, order } = options;
+  const { plan } = selection;
+  const [call, during] = [patient(runtime, once), reporting(options)];
+  const { database, users, ...others } = await restoredDefinitions(selection, order);
+  const rids = await call('stage', database);
+  const stopRenewing = every(runtime, RENEW_MS, () => once('renew', rids));
+  try {
+    const itemCounts = await copyItems({ ...options, plan, rids, call, during });
+    const late = await awaitRegions(runtime, call, rids);
+    const { warnings, lacksIndexes = false } = await call('publish', {
+      itemCounts,
+      indexes: others.indexes,
+      homes: homesOf(selection, order, rids),
+    });
+    const leftOut: string[] = [];
+    for (const user of users) leftOut.push(...(await call('addUser', { database: database.id, user })));
+    return {
+      atMs: plan.dataMs,
+      containers: database.containers.map(({ definition }) => `${database.id}/${definition.id}`),
+      itemCount: Object.values(itemCounts).reduce((sum, count) => sum + count, 0),
+      warnings: [...plan.warnings, ...warnings, ...leftOut, ...late],
+      isPartial: plan.isPartial || lacksIndexes || leftOut.length > 0,
+    };
+  } catch (error) {
+    // If this fails too, the server discards the containers when they are no longer renewed.
+    await once('discard', rids).catch(() => undefined);
+    throw error;
+  } finally {
+    stopRenewing();
+  }
+}
+
+function homesOf({ plan, database }: Selection, order: RestoreOrder, rids: readonly string[]): RestoredHomes {
+  const records = Object.values(plan.state.containers);
   return {
-    database: state.databases[records[0]?.databaseRid ?? '']?.home,
+    database: database.home,
     isWholeDatabase: order.container === undefined,
     containers: Object.fromEntries(rids.map((rid, index) => [rid, records[index]?.home])),
   };

@@ -1,12 +1,21 @@
 /**
- * The restores that the console and the resource provider order. The server has no access to a backup, so it
- * hands each to a continuous backup of the account, which has. Jobs end with the server's process or term.
+ * The restores that the console and the resource provider order. The server itself runs those that the
+ * account's restore window covers. It has no access to a backup, so it hands each of the others to a
+ * continuous backup of the account, which has. Jobs end with the server's process or term.
  * `orrery restore` needs no order, but announces its job so that the console shows it.
  */
-import type { BackupRequest } from '../../api/management/index.ts';
+import type { BackupRequest, RestorePiece } from '../../api/management/index.ts';
 import type { RestoreJob, RestoreOrder, RestoreOrders } from '../../api/protocol/index.ts';
+import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, waitUntil } from '../../runtime/index.ts';
+import type { KeptRestores } from './kept-restores.ts';
+
+/** The account's own window, and the way into the account. */
+interface Own {
+  readonly kept: KeptRestores;
+  readonly ask: (request: RestorePiece) => Promise<Buffer>;
+}
 
 interface Run {
   heardMs: number;
@@ -25,17 +34,19 @@ const isOpen = ({ state }: RestoreJob) => state === 'waiting' || state === 'runn
 
 export class RestoreJobs implements RestoreOrders {
   readonly #runtime: Runtime;
+  readonly #own: Own | undefined;
   /** The continuous backups, by their `run`. */
   readonly #runs = new Map<string, Run>();
   /** Oldest first, each with the run that has or gets it, or else with the time of its last announcement. */
   #jobs: { job: RestoreJob; readonly run: string | undefined; heardMs?: number }[] = [];
 
-  constructor(runtime: Runtime) {
+  constructor(runtime: Runtime, own?: Own) {
     this.#runtime = runtime;
+    this.#own = own;
   }
 
   get isAvailable(): boolean {
-    return this.#running().length > 0;
+    return this.#own?.kept.isAvailable === true || this.#running().length > 0;
   }
 
   list(): RestoreJob[] {
@@ -47,14 +58,28 @@ export class RestoreJobs implements RestoreOrders {
     return this.#jobs.map(({ job }) => job).reverse();
   }
 
-  add(order: RestoreOrder): RestoreJob {
+  add(order: RestoreOrder, source: RestoreOrders = this): RestoreJob {
+    assert(source instanceof RestoreJobs, 'the accounts of a server take orders alike');
+    const kept = source.#own?.kept;
+    const refusal = kept?.refusalOf(order);
+    if (this.#own && kept && refusal === undefined) return this.#begin(order, { ...this.#own, kept });
     const [run] = this.#running().sort(([, a], [, b]) => b.coveredMs - a.coveredMs)[0] ?? [];
-    if (run === undefined)
-      throw new DatabaseError(
-        'BadRequest',
-        'No continuous backup is running. Start orrery backup --continuous, or use orrery restore.',
-      );
-    return this.#enter(this.#runtime.uuid(), order, run);
+    if (run !== undefined && source === this) return this.#enter(this.#runtime.uuid(), order, run);
+    throw new DatabaseError(
+      'BadRequest',
+      `No continuous backup is running${refusal ? `, and ${refusal}` : ''}. ` +
+        'If you have a backup, use orrery restore.',
+    );
+  }
+
+  #begin(order: RestoreOrder, { kept, ask }: Own): RestoreJob {
+    const job = this.#enter(this.#runtime.uuid(), order, undefined);
+    const { id } = job;
+    kept.restore({ order, ask, onProgress: (progress) => this.advance({ id, progress }) }).then(
+      (result) => this.finish({ id, result }),
+      ({ message }: Error) => this.finish({ id, error: message }),
+    );
+    return job;
   }
 
   /** See `RestoreCalls.announce`. */

@@ -1,10 +1,10 @@
 /**
  * The server's side of a restore into its account.
  *
- * Another process reads the backup, and makes these calls in order. `stage` creates the containers in a
- * hidden database, `load` writes a batch of items, `awaitRegions` waits for replication, and `publish` shows
- * all containers in one step. `addUser` comes last. `renew` says that the process is still alive, and
- * `discard` gives up.
+ * The reader of the backup, usually another process, makes these calls in order. `stage` creates the
+ * containers in a hidden database, `load` writes a batch of items, `awaitRegions` waits for replication, and
+ * `publish` shows all containers in one step. `addUser` comes last. `renew` says that the reader is still
+ * alive, and `discard` gives up.
  */
 import {
   type ContainerRecord,
@@ -26,6 +26,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { hasAllOf } from '../../region/index.ts';
 import { type Cancel, type Runtime, sleep } from '../../runtime/index.ts';
 import { fittedHomes } from './homes.ts';
+import type { KeptRestores } from './kept-restores.ts';
 import { CallReceiver } from './restore-calls.ts';
 import { RestoreJobs } from './restore-jobs.ts';
 import { createIndexes, stageDatabase } from './staging.ts';
@@ -35,6 +36,7 @@ export interface RestoreTargetOptions {
   readonly runtime: Runtime;
   readonly deployment: Deployment;
   readonly settings?: Settings | undefined;
+  readonly kept?: KeptRestores;
 }
 
 /** A staged container that nobody has renewed for this long is discarded. */
@@ -56,7 +58,8 @@ export class RestoreTarget {
   constructor(options: RestoreTargetOptions) {
     const done = (_result?: unknown) => ({});
     this.#options = options;
-    this.jobs = new RestoreJobs(options.runtime);
+    const { kept } = options;
+    this.jobs = new RestoreJobs(options.runtime, kept && { kept, ask: (request) => this.serve(request) });
     this.#receiver = new CallReceiver(options.runtime, {
       awaitBackups: () => this.jobs.awaitBackups().then(done),
       stage: (database) => this.#stage(database),

@@ -2,13 +2,15 @@
 import {
   type AccountState,
   type ContainerDrop,
-  type ContainerRecord,
+  type DatabaseRecord,
   dropsBy,
+  isHiddenDatabase,
+  type PastContainer,
   stateAfter,
-  userContainers,
 } from '../../account/index.ts';
 import type { RestoreOrder } from '../../api/protocol/index.ts';
 import { TEMPORARY_COLLECTION } from '../../api/protocol/index.ts';
+import { assert } from '../../base/index.ts';
 import type { BlobStore } from '../../log/index.ts';
 import { changeTime, readHistory } from '../account-at.ts';
 import { BackupError, type Chain, readCatalog } from '../backup-catalog.ts';
@@ -19,6 +21,19 @@ export type BackedUpDrop = ContainerDrop & {
   /** False if the container was dropped before a pass copied it, so that no restore can bring it back. */
   readonly isCopied: boolean;
 };
+
+/** What a restore into an account takes. */
+export interface Selection {
+  /** Its account has only the selected containers. */
+  readonly plan: RestorePlan;
+  readonly database: DatabaseRecord;
+  /** The global secondary indexes of those containers, which are built again. */
+  readonly indexes: readonly PastContainer[];
+}
+
+interface Catalog<C> extends Pick<AccountState, 'databases'> {
+  readonly containers: Readonly<Record<string, C>>;
+}
 
 type Name = Pick<RestoreOrder, 'database' | 'container'>;
 
@@ -53,9 +68,13 @@ async function readChain(
 }
 
 /** The named containers. A MongoDB collection that `$out` is still filling belongs to no user. */
-function containersNamed(state: AccountState, { database, container }: Name): ContainerRecord[] {
-  return userContainers(state).filter(
+export function containersNamed<C extends PastContainer>(
+  state: Catalog<C>,
+  { database, container }: Name,
+): C[] {
+  return Object.values(state.containers).filter(
     ({ databaseRid, definition: { id } }) =>
+      !isHiddenDatabase(databaseRid) &&
       state.databases[databaseRid]?.id === database &&
       (container === undefined ? !TEMPORARY_COLLECTION.test(id) : id === container),
   );
@@ -76,35 +95,47 @@ async function lastMomentOf(blobs: BlobStore, name: Name): Promise<number | unde
   throw new BackupError(`the backup has no container ${name.container ? '' : 'in '}${nameOf(name)}`);
 }
 
-/**
- * The plan's account has only the selected containers. The global secondary indexes among and of them come
- * apart, because they are built again. It reads no data of other containers. @throws BackupError
- */
+/** Sets the global secondary indexes among and of the `named` containers apart. @throws BackupError */
+export function sourcesAndIndexes<C extends PastContainer>(
+  { containers }: Catalog<C>,
+  named: readonly C[],
+  name: Name,
+): { sources: C[]; indexes: C[] } {
+  const sources = named.filter(({ definition }) => definition.secondaryIndex === undefined);
+  if (named.length > 0 && sources.length === 0)
+    throw new BackupError(
+      `${nameOf(name)} is a global secondary index: restore its source, or create it again`,
+    );
+  const listed = sources.flatMap(({ definition }) => definition.indexedBy ?? []);
+  return { sources, indexes: listed.flatMap(({ rid }) => containers[rid] ?? []) };
+}
+
+/** It reads no data of other containers. @throws BackupError */
 export async function planSelection(
   blobs: BlobStore,
   order: RestoreOrder,
   onProgress: OnProgress,
-): Promise<{ plan: RestorePlan; indexes: ContainerRecord[] }> {
-  let indexes: ContainerRecord[] = [];
+): Promise<Selection> {
+  let indexes: PastContainer[] = [];
   const select = (state: AccountState, momentMs: number) => {
     const named = containersNamed(state, order);
-    const sources = named.filter(({ definition }) => definition.secondaryIndex === undefined);
     if (named.length === 0) {
       const moment = new Date(momentMs).toISOString();
       throw new BackupError(
         `${nameOf(order)} had no container at ${moment}; orrery restore --list shows the drops`,
       );
     }
-    if (sources.length === 0)
-      throw new BackupError(
-        `${nameOf(order)} is a global secondary index: restore its source, or create it again`,
-      );
-    const rids = sources.flatMap(({ definition }) => definition.indexedBy ?? []).map(({ rid }) => rid);
-    indexes = rids.flatMap((rid) => state.containers[rid] ?? []);
-    return sources;
+    const parts = sourcesAndIndexes(state, named, order);
+    indexes = parts.indexes;
+    return parts.sources;
   };
   const plan = await planRestore(blobs, order.atMs ?? (await lastMomentOf(blobs, order)), onProgress, select);
-  if (plan.containerCount > 0) return { plan, indexes };
+  const [first] = Object.values(plan.state.containers);
+  if (first !== undefined) {
+    const database = plan.state.databases[first.databaseRid];
+    assert(database !== undefined, 'a container has a database');
+    return { plan, database, indexes };
+  }
   const earlier = (await listDrops(blobs)).findLast(
     (drop) => drop.isCopied && drop.atMs <= plan.atMs && isDropOf(order, drop),
   );

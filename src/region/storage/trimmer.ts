@@ -72,16 +72,17 @@ export class Trimmer {
     this.#pinnedUntilMs.set(checkpoint, this.#context.runtime.monotonicMs() + PIN_MS);
   }
 
-  /** Whether rollbacks and the all-versions change feed can do without the log before the checkpoint. */
+  /** Whether rollbacks, restores and the change feed can do without the log before the checkpoint. */
   isPastRetention(
     { definition }: ContainerRecord,
     partition: PartitionReader,
     checkpoint: Checkpoint,
   ): boolean {
-    const { runtime, changeHistoryMinutes = 0 } = this.#context;
+    const { runtime, directory, changeHistoryMinutes = 0 } = this.#context;
     if (mayRollBack(this.#context, partition, checkpoint)) return false;
     const leastMinutes = traitsOf(definition.model).hasChangeStreams ? changeHistoryMinutes : 0;
-    const retentionMs = Math.max(historyMinutes(definition), leastMinutes) * 60_000;
+    const feedMs = Math.max(historyMinutes(definition), leastMinutes) * 60_000;
+    const retentionMs = Math.max(feedMs, directory.state.restoreWindow?.keepMs ?? 0);
     return retentionMs === 0 || runtime.nowMs() - checkpoint.createdMs > retentionMs;
   }
 

@@ -8,10 +8,11 @@ import {
   readMetrics,
 } from '../../api/management/index.ts';
 import type { HostedAccount } from '../../api/provider/index.ts';
-import { RestoreTarget, serveBackup } from '../../backup/index.ts';
+import { KeptRestores, RestoreTarget, serveBackup } from '../../backup/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Log } from '../../log/index.ts';
 import { activeTelemetry, type MonitorOptions, openMonitor } from '../../monitor/index.ts';
+import { createNodeDisk } from '../../runtime/index.ts';
 import { type AccountParts, consoleBackend, hostAccount } from './hosted-account.ts';
 import { openService, type Service, type ServiceOptions } from './service.ts';
 
@@ -36,7 +37,10 @@ export interface ControlPlane {
 export async function openControlPlane(options: ControlPlaneOptions): Promise<ControlPlane> {
   const { runtime, deployment, accountLog, access } = options;
   const monitor = await openMonitor(options);
-  const target = new RestoreTarget({ runtime, deployment, settings: options.settings });
+  const retentionMs = () => monitor.backups.policy?.retentionMs;
+  const kept = new KeptRestores({ runtime, disk: createNodeDisk(), deployment, accountLog, retentionMs });
+  await kept.start();
+  const target = new RestoreTarget({ runtime, deployment, settings: options.settings, kept });
   const restores = target.jobs;
   let service: Service | undefined;
   const serve = async (request: BackupRequest | RestorePiece) => {
@@ -49,7 +53,7 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
     monitor.backups.noteBackup(request.coveredMs ?? 0, request.isContinuous === true);
     const extras = {
       restores: restores.hear(request),
-      retentionMs: monitor.backups.policy?.retentionMs,
+      retentionMs: retentionMs(),
       accountIds: await service?.accountIds(),
     };
     return serveBackup({ runtime, deployment, accountLog, extras }, request);
@@ -73,6 +77,7 @@ export async function openControlPlane(options: ControlPlaneOptions): Promise<Co
     },
     close() {
       stopExport?.();
+      kept.stop();
       target.stop();
       return monitor.close();
     },

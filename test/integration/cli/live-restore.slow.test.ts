@@ -139,3 +139,21 @@ test("the server lists the command's restores with their outcomes", async () => 
     restores: [{ state: 'failed' }, { state: 'succeeded', containers: ['d/copy'] }],
   });
 });
+
+test('a first backup has a drop that the backup policy keeps, and a whole restore leaves it out', async () => {
+  const { client, putAccount, management } = await serve('--ephemeral', '--regions=West US', '--apis=sql');
+  await putAccount('orrery', { backupPolicy: { type: 'Continuous' } });
+  await client.ask('POST', '/dbs', { body: { id: 'd' } });
+  for (const id of ['c', 'other'])
+    await client.ask('POST', '/dbs/d/colls', { body: { id, partitionKey: { paths: ['/pk'] } } });
+  await client.ask('POST', '/dbs/d/colls/c/docs', { headers, body: { id: 'a', pk: 'p' } });
+  await client.ask('DELETE', '/dbs/d/colls/c');
+  const [path, data, at] = [folder(), folder(), `--management=${management}`];
+  expect((await run(backup, `--to=${path}`, at)).code).toBe(0);
+  const restored = await run(restore, 'd/c', `--from=${path}`, at);
+  expect(restored).toMatchObject({ code: 0, output: expect.stringContaining('1 item(s)') });
+  expect((await run(restore, `--from=${path}`, `--data=${data}`)).code).toBe(0);
+  const whole = await serve(`--data=${data}`, '--apis=sql');
+  expect((await whole.ask('GET /overview')).json().containers).toMatchObject([{ container: 'other' }]);
+  expect((await whole.ask('GET /backups')).json().takesRestores).toBe(false);
+});

@@ -86,7 +86,7 @@ test('an account shows the defaults of its API, and the settings that it was giv
   expect(await read('/sqlRoleDefinitions/r')).toMatchObject({ permissions });
 });
 
-test('an account with a continuous policy lists what it had, and claims no backup that was not made', async () => {
+test('an account with a continuous policy lists what it had, up to the present', async () => {
   const { ask, putAccount } = await start();
   const { id } = await putAccount('shop', { locations, backupPolicy: { type: 'Continuous' } });
   await ask(`PUT ${id}/sqlDatabases/d`, named('d'));
@@ -117,7 +117,7 @@ test('an account with a continuous policy lists what it had, and claims no backu
   const { continuousBackupInformation: latest } = (
     await ask(`POST ${id}/sqlDatabases/d/containers/kept/retrieveContinuousBackupInformation`)
   ).json();
-  expect(Date.parse(`${latest.latestRestorableTimestamp} UTC`)).toBe(
-    Date.parse(account.properties.creationTime),
+  expect(Date.parse(`${latest.latestRestorableTimestamp} UTC`)).toBeGreaterThanOrEqual(
+    Date.parse(events.at(-1).eventTimestamp),
   );
 });

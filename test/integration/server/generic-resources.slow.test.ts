@@ -37,7 +37,7 @@ test('an account shows what it accepted, and defaults for the rest', async () =>
       disableKeyBasedMetadataWriteAccess: false,
       networkAclBypass: 'None',
       EnabledApiTypes: 'Sql',
-      backupPolicy: { type: 'Periodic', periodicModeProperties: { backupIntervalInMinutes: 240 } },
+      backupPolicy: { type: 'Periodic', periodicModeProperties: { backupIntervalInMinutes: 0 } },
       consistencyPolicy: { maxStalenessPrefix: 100, maxIntervalInSeconds: 5 },
     },
   });

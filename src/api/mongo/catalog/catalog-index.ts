@@ -11,7 +11,12 @@
  *
  * Provisional and parked collections are in the tables by rid and by name, and also in lists of their own.
  */
-import { type AccountState, type ContainerRecord, editedRids } from '../../../account/index.ts';
+import {
+  type AccountState,
+  type ContainerRecord,
+  editedRids,
+  KEPT_DATABASE,
+} from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
 import { Collection, nameOf } from './collection.ts';
 import { asParked, type Parked } from './parking.ts';
@@ -93,6 +98,7 @@ export class CatalogIndex {
   /** Undefined unless the record is that of a MongoDB container. */
   #collectionOf(account: AccountState, record: ContainerRecord | undefined): Collection | undefined {
     if (record?.definition.model?.api !== 'mongo' || record.staged !== undefined) return undefined;
+    if (record.databaseRid === KEPT_DATABASE.rid) return undefined;
     const known = this.#tables.byRid.get(record.rid) ?? this.#tables.dropped.get(record.rid);
     if (known?.record === record) return known;
     const database = record.dropped?.database ?? account.databases[record.databaseRid]?.id;

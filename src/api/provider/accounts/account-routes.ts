@@ -24,6 +24,7 @@ import {
   regionNamed,
 } from './account-request.ts';
 import { accountResource } from './account-resource.ts';
+import { apiLabelsOf, fillAccount, isRestoreMode, readAccountRestore } from './account-restore.ts';
 import { applyPriorities, untilJoined, updateAccount } from './account-update.ts';
 import { admitUnenforced } from './network-rules.ts';
 
@@ -121,19 +122,20 @@ function readCreation(call: Call) {
   };
   demandAllowed(name, accounts.fencesOf(account), regions);
   for (const region of regions) options.demandRoom?.(region);
-  if (text(object(body, 'properties'), 'createMode') === 'Restore')
-    throw badRequest(
-      'Restore databases and containers into an account, or a whole account with orrery restore --data.',
-    );
+  const restore = readAccountRestore(call);
   const plan = { name, instanceId: options.runtime.uuid(), regions, multipleWriteRegions, consistency };
-  return { account, plan, wanted };
+  return { account: { ...account, ...(restore && apiLabelsOf(restore)) }, plan, wanted, restore };
 }
 
 async function create(call: Call): Promise<HttpResponse> {
-  const { accounts, operations } = call.provider;
-  const { account, plan, wanted } = readCreation(call);
+  const { accounts, operations, options } = call.provider;
+  const { account, plan, wanted, restore } = readCreation(call);
   const record = await accounts.reserve(account, plan);
-  const work = () => accounts.create(record, (hosted) => updateAccount(hosted, wanted, operations));
+  const work = () =>
+    accounts.create(record, async (hosted) => {
+      await updateAccount(hosted, wanted, operations, options.runtime.nowMs());
+      if (restore !== undefined) await fillAccount(call, hosted, restore);
+    });
   return ok(accountResource(call, record), 200, await operations.start(call, [record.name], work));
 }
 
@@ -147,7 +149,7 @@ async function update(call: Call): Promise<HttpResponse> {
   const { record, hosted } = call.account();
   const wanted = readUpdate(call);
   const headers = await operations.start(call, [record.name], async () => {
-    await updateAccount(hosted, wanted, operations);
+    await updateAccount(hosted, wanted, operations, call.provider.options.runtime.nowMs());
     await accounts.amend(record, wanted.labels);
   });
   return ok(accountResource(call, record), 200, headers);
@@ -160,8 +162,10 @@ function readUpdate(call: Call): AccountRequest {
   const body = call.body();
   if ((text(body, 'kind') ?? record.kind) !== record.kind)
     throw badRequest("An account's kind cannot change.");
+  if (isRestoreMode(object(body, 'properties')) && !isRestoreMode(record.settings))
+    throw badRequest("'createMode: Restore' makes a new account, and this one exists.");
   checkNetwork(call);
-  const wanted = readAccountRequest(body, state, record.settings);
+  const wanted = readAccountRequest(body, state, record.settings ?? {});
   const { regions, totalThroughputLimit } = wanted;
   const limited = totalThroughputLimit === undefined ? state : { ...state, totalThroughputLimit };
   demandWithinThroughputLimit(limited, (regions ?? state.regions).length);

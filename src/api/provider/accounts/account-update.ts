@@ -1,6 +1,13 @@
 /** Applies an update request to a running account, in an order that keeps every intermediate state valid. */
 import { isDeepStrictEqual } from 'node:util';
-import { findRegion, securityOf, servingRegions } from '../../../account/index.ts';
+import {
+  clusterVersionOf,
+  findRegion,
+  RESTORE_WINDOW_VERSION,
+  securityOf,
+  servingRegions,
+} from '../../../account/index.ts';
+import type { BackupPolicy } from '../../../monitor/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
 import type { AccountRequest } from './account-request.ts';
 import type { Operations } from './operations.ts';
@@ -9,6 +16,7 @@ export async function updateAccount(
   hosted: HostedAccount,
   wanted: AccountRequest,
   operations: Operations,
+  nowMs: number,
 ): Promise<void> {
   const { directory, changes } = hosted;
   const { security, consistency, regions, multipleWriteRegions, automaticFailover } = wanted;
@@ -20,7 +28,7 @@ export async function updateAccount(
     if (isOn !== undefined && isOn !== (directory.state[setting] ?? false))
       await directory.execute({ kind: 'changeRateLimiting', setting, isOn });
   }
-  if (wanted.backupPolicy !== undefined) await hosted.monitor.backups.setPolicy(wanted.backupPolicy);
+  if (wanted.backupPolicy !== undefined) await setBackupPolicy(hosted, wanted.backupPolicy, nowMs);
   const { historyMinutes: minutes } = wanted;
   if (minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))
     await directory.execute({ kind: 'changeHistory', minutes });
@@ -51,6 +59,19 @@ export async function updateAccount(
   }
   if (limit !== undefined && shrinks) await directory.execute({ kind: 'changeThroughputLimit', limit });
   if (automaticFailover) await setAutomaticFailover(hosted, true);
+}
+
+/** During a rolling upgrade, the control plane opens the window once the cluster version has risen. */
+async function setBackupPolicy(
+  { directory, monitor }: HostedAccount,
+  policy: BackupPolicy,
+  timeMs: number,
+): Promise<void> {
+  const { state } = directory;
+  const keepMs = policy.retentionMs;
+  if (keepMs !== (state.restoreWindow?.keepMs ?? 0) && clusterVersionOf(state) >= RESTORE_WINDOW_VERSION)
+    await directory.execute({ kind: 'moveRestoreWindow', keepMs, timeMs });
+  await monitor.backups.setPolicy(policy);
 }
 
 export function untilJoined(

@@ -10,12 +10,17 @@ const PERIODIC = {
   backupRetentionIntervalInHours: 8,
   backupStorageRedundancy: 'Geo',
 };
+/** The policy of an account that has named none. Terraform and az need a periodic one, with both numbers. */
+const NO_BACKUP = {
+  type: 'Periodic',
+  periodicModeProperties: { backupIntervalInMinutes: 0, backupRetentionIntervalInHours: 0 },
+};
 const DEFAULTS: JsonObject = {
   enableFreeTier: false,
   enableAnalyticalStorage: false,
   analyticalStorageConfiguration: { schemaType: 'WellDefined' },
   enablePartitionMerge: false,
-  backupPolicy: { type: 'Periodic', periodicModeProperties: PERIODIC },
+  backupPolicy: NO_BACKUP,
   defaultIdentity: 'FirstPartyIdentity',
   minimalTlsVersion: 'Tls12',
   networkAclBypass: 'None',
@@ -40,8 +45,11 @@ const UNRECORDED = new Set([
 ]);
 const CHARACTERS_MAX = 16_384;
 
-/** The recorded properties after a request. A property that the request omits keeps its old value. */
-export function readSettings(properties: JsonObject, old: JsonObject = {}): JsonObject {
+/**
+ * The recorded properties after a request. A property that the request omits keeps its `old` value, which a
+ * new account lacks.
+ */
+export function readSettings(properties: JsonObject, old: JsonObject | undefined): JsonObject {
   const given = Object.entries(properties).filter(
     ([name, value]) =>
       value !== null && !isEmptyObject(value) && !UNRECORDED.has(name) && !name.endsWith('Endpoint'),
@@ -55,7 +63,7 @@ export function readSettings(properties: JsonObject, old: JsonObject = {}): Json
   return bounded({
     ...old,
     ...Object.fromEntries(given),
-    ...(backup && { backupPolicy: readBackup(backup) }),
+    ...(backup && { backupPolicy: readBackup(backup, old) }),
   });
 }
 
@@ -75,16 +83,10 @@ export function backupPolicyOf(settings: JsonObject): BackupPolicy | undefined {
   const periodic = object(policy, 'periodicModeProperties');
   if (policy === undefined) return undefined;
   if (periodic === undefined) return { intervalMs: 0, retentionMs: continuousDays(settings) * DAY_MS };
-  const positive = (name: keyof typeof PERIODIC) => {
-    const value = integer(periodic, name) ?? Number(PERIODIC[name]);
-    if (value < 0) throw badRequest(`'${name}' must not be negative.`);
-    // Terraform sends 0 for a value that its user left out.
-    return value || Number(PERIODIC[name]);
-  };
-  return {
-    intervalMs: positive('backupIntervalInMinutes') * MINUTE_MS,
-    retentionMs: positive('backupRetentionIntervalInHours') * HOUR_MS,
-  };
+  const minutes = integer(periodic, 'backupIntervalInMinutes') || PERIODIC.backupIntervalInMinutes;
+  const hours =
+    integer(periodic, 'backupRetentionIntervalInHours') ?? PERIODIC.backupRetentionIntervalInHours;
+  return { intervalMs: minutes * MINUTE_MS, retentionMs: hours * HOUR_MS };
 }
 
 function continuousDays(settings: JsonObject): number {
@@ -132,13 +134,30 @@ export function showIdentity({ identity = { type: 'None' }, plan, name }: Accoun
   return { ...identity, principalId: plan?.instanceId ?? name, tenantId: 'adfs' };
 }
 
-function readBackup(policy: JsonObject): JsonObject {
+function readBackup(policy: JsonObject, old: JsonObject | undefined): JsonObject {
   const type = required(text, policy, 'type');
-  if (/^Periodic$/i.test(type))
-    return { type, periodicModeProperties: { ...PERIODIC, ...object(policy, 'periodicModeProperties') } };
+  if (/^Periodic$/i.test(type)) return readPeriodic(object(policy, 'periodicModeProperties'), old);
   if (!/^Continuous$/i.test(type)) throw badRequest("A backup policy's type is Periodic or Continuous.");
-  const tier = text(object(policy, 'continuousModeProperties'), 'tier') ?? 'Continuous30Days';
+  const tier = text(object(policy, 'continuousModeProperties'), 'tier') || 'Continuous30Days';
+  if (!/^Continuous(7|30|35)Days$/i.test(tier))
+    throw badRequest("A backup policy's tier is Continuous7Days, Continuous30Days or Continuous35Days.");
   return { type, continuousModeProperties: { tier } };
+}
+
+/**
+ * Terraform sends 0 for a number that its user left out, so a new account gets the default for it. In an
+ * update it sends back what it has read, and there a retention of 0 means that nothing is kept.
+ */
+function readPeriodic(given: JsonObject | undefined, old: JsonObject | undefined): JsonObject {
+  if (old !== undefined && integer(given, 'backupRetentionIntervalInHours') === 0) return NO_BACKUP;
+  const stored = object(object(old, 'backupPolicy'), 'periodicModeProperties');
+  const positive = (name: keyof typeof PERIODIC) => {
+    const value = integer(given, name) || integer(stored, name) || Number(PERIODIC[name]);
+    if (value < 0) throw badRequest(`'${name}' must not be negative.`);
+    return { [name]: value };
+  };
+  const numbers = { ...positive('backupIntervalInMinutes'), ...positive('backupRetentionIntervalInHours') };
+  return { type: 'Periodic', periodicModeProperties: { ...PERIODIC, ...given, ...numbers } };
 }
 
 /** The Azure CLI sends one for a group of settings that its user has left out. */

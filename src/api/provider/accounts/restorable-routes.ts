@@ -2,9 +2,8 @@
  * What an account with a continuous backup policy offers to restore: its databases and containers, also
  * dropped ones.
  */
-import { foldedRegionName } from '../../../account/index.ts';
+import { foldedRegionName, oldestRestorableMs } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
-import type { Lifetime } from '../../../monitor/index.ts';
 import { containerBody, selfLink } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { parseRestoreTime, SUBSCRIPTION_ID } from '../../protocol/index.ts';
@@ -14,7 +13,8 @@ import { list, ok } from '../http/exchange.ts';
 import { NAMESPACE, SUBSCRIPTION, sameName, typeOfId } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
-import { apiOf } from './recorded-settings.ts';
+import { type Lifetime, lifetimesOf } from './lifetimes.ts';
+import { apiOf, backupPolicyOf } from './recorded-settings.ts';
 
 const ACCOUNTS = `${SUBSCRIPTION}${NAMESPACE}/locations/{location}/restorableDatabaseAccounts`;
 const INSTANCE = `${ACCOUNTS}/{instance}`;
@@ -63,35 +63,43 @@ export const RESTORABLE_ROUTES: readonly Route[] = [
   ),
 ];
 
-interface Restorable {
+export interface Restorable {
   readonly record: AccountRecord;
   readonly hosted: HostedAccount;
+  /** The start of its restore window, in Unix milliseconds. */
+  readonly oldestMs: number;
 }
 
-/** Until `orrery backup` has run, only the empty account at its creation could be restored. */
+/** The log is the backup, so it reaches to the present. */
 export function latestRestorable(call: Call): HttpResponse {
-  const { record, hosted } = call.account();
-  if (!hosted.monitor.backups.isContinuous) throw badRequest('The account has no continuous backup policy.');
-  const coveredMs = hosted.monitor.backups.status?.coveredMs;
-  if (coveredMs === undefined)
-    call.provider.options.logger.warn(
-      `account ${record.name} has no backup yet: run orrery backup --continuous`,
-    );
-  const time = new Date(coveredMs ?? record.createdAt ?? 0).toLocaleString('en-US', { timeZone: 'UTC' });
+  const nowMs = call.provider.options.runtime.nowMs();
+  if (asRestorable(call.account(), nowMs) === undefined)
+    throw badRequest('The account has no continuous backup policy.');
+  const time = new Date(nowMs).toLocaleString('en-US', { timeZone: 'UTC' });
   return ok({ continuousBackupInformation: { latestRestorableTimestamp: time.replaceAll(/,?\s/g, ' ') } });
 }
 
-function restorables({ provider, caller, param }: Call): Restorable[] {
+function asRestorable(
+  { record, hosted }: Omit<Restorable, 'oldestMs'>,
+  nowMs: number,
+): Restorable | undefined {
+  const oldestMs = oldestRestorableMs(hosted.directory.state, nowMs);
+  if (oldestMs === undefined || backupPolicyOf(record.settings ?? {})?.intervalMs !== 0) return undefined;
+  return { record, hosted, oldestMs };
+}
+
+/** The accounts with a continuous backup policy that the caller may see. */
+export function restorables({ provider, caller, param }: Call): Restorable[] {
   const location = foldedRegionName(param('location'));
-  return provider.store.state.accounts.flatMap((record) => {
-    const hosted = provider.accounts.hostedOf(record);
-    if (!hosted?.monitor.backups.isContinuous || (record.plan && caller.isConfined)) return [];
+  return provider.accounts.running().flatMap((account) => {
+    const { record, hosted } = account;
     const places = ['', record.location, ...hosted.directory.state.regions.map(({ name }) => name)];
-    return places.map(foldedRegionName).includes(location) ? [{ record, hosted }] : [];
+    if ((record.plan && caller.isConfined) || !places.map(foldedRegionName).includes(location)) return [];
+    return asRestorable(account, provider.options.runtime.nowMs()) ?? [];
   });
 }
 
-const instanceIdOf = ({ plan, name }: AccountRecord): string => plan?.instanceId ?? name;
+export const instanceIdOf = ({ plan, name }: AccountRecord): string => plan?.instanceId ?? name;
 const timeText = (time: number | string): string => new Date(time).toISOString().replace(/\.\d+/, '');
 
 function instanceOf(call: Call): Restorable {
@@ -101,7 +109,7 @@ function instanceOf(call: Call): Restorable {
   );
 }
 
-function show({ record, hosted }: Restorable): JsonObject {
+function show({ record, hosted, oldestMs }: Restorable): JsonObject {
   const [name, creationTime] = [instanceIdOf(record), timeText(record.createdAt ?? 0)];
   const place = `${NAMESPACE}/locations/${foldedRegionName(record.location)}`;
   const id = `/subscriptions/${SUBSCRIPTION_ID}${place}/restorableDatabaseAccounts/${name}`;
@@ -110,7 +118,14 @@ function show({ record, hosted }: Restorable): JsonObject {
     regionalDatabaseAccountInstanceId: name,
     creationTime,
   }));
-  const properties = { accountName: record.name, apiType: apiOf(record), creationTime, restorableLocations };
+  const oldestRestorableTime = timeText(1000 * Math.ceil(oldestMs / 1000));
+  const properties = {
+    accountName: record.name,
+    apiType: apiOf(record),
+    creationTime,
+    oldestRestorableTime,
+    restorableLocations,
+  };
   return { id, name, type: typeOfId(id), location: record.location, properties };
 }
 
@@ -120,11 +135,6 @@ function isContainer({ databaseRid }: Lifetime): boolean {
 
 function named(call: Call, name: string): JsonObject {
   return { id: `${call.id}/${name}`, type: typeOfId(`${call.id}/-`), name };
-}
-
-function lifetimes(call: Call, api: Lifetime['api']): Lifetime[] {
-  const { monitor, directory } = instanceOf(call).hosted;
-  return monitor.backups.lifetimes(directory.state).filter((one) => one.api === api);
 }
 
 function timeIn({ query }: Call, name: string): number | undefined {
@@ -140,15 +150,20 @@ function timeIn({ query }: Call, name: string): number | undefined {
 
 function existing(call: Call, api: Lifetime['api']): Lifetime[] {
   const atMs = timeIn(call, 'restoreTimestampInUtc') ?? call.provider.options.runtime.nowMs();
-  return lifetimes(call, api).filter(({ fromMs, toMs = Infinity }) => fromMs <= atMs && atMs < toMs);
+  return existingAt(instanceOf(call), atMs).filter((one) => one.api === api);
+}
+
+/** The databases and containers that can be restored as of `atMs`. */
+export function existingAt({ hosted, oldestMs }: Restorable, atMs: number): Lifetime[] {
+  const all = atMs < oldestMs ? [] : lifetimesOf(hosted.directory.state, oldestMs);
+  return all.filter(({ fromMs, toMs = Infinity }) => fromMs <= atMs && atMs < toMs);
 }
 
 function events(call: Call, api: Lifetime['api'], isWanted: (one: Lifetime) => boolean): HttpResponse {
-  const { containers } = instanceOf(call).hosted.directory.state;
+  const { hosted, oldestMs } = instanceOf(call);
   const [startMs, endMs] = [timeIn(call, 'startTime') ?? 0, timeIn(call, 'endTime') ?? Infinity];
   const eventsOf = (one: Lifetime): JsonObject[] => {
-    const { id, rid, fromMs, toMs } = one;
-    const definition = containers[rid]?.definition;
+    const { id, rid, definition, fromMs, toMs } = one;
     const body = { ...(definition && containerBody(definition)), id, _rid: rid, _self: selfLink(rid) };
     const shown = api === undefined && { [isContainer(one) ? 'container' : 'database']: body };
     return Object.entries({ Create: fromMs, Delete: toMs }).flatMap(([operationType, ms]) => {
@@ -164,5 +179,6 @@ function events(call: Call, api: Lifetime['api'], isWanted: (one: Lifetime) => b
       return { ...named(call, `${operationType}-${rid}`), properties: { resource } };
     });
   };
-  return list(lifetimes(call, api).filter(isWanted).flatMap(eventsOf));
+  const ofApi = lifetimesOf(hosted.directory.state, oldestMs).filter((one) => one.api === api);
+  return list(ofApi.filter(isWanted).flatMap(eventsOf));
 }
