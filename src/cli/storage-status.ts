@@ -8,6 +8,7 @@ interface StorageRow {
   readonly logHolders?: readonly { readonly kind: string; readonly name: string }[];
   readonly fullRanges?: readonly string[];
   readonly incompleteRanges?: readonly string[];
+  readonly damagedRanges?: readonly string[];
   readonly hasBackup?: boolean;
   readonly isDiskFull?: boolean;
   readonly seeding?: { readonly copiedBytes: number; readonly totalBytes: number };
@@ -43,6 +44,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
       logHolders = [],
       fullRanges = [],
       incompleteRanges = [],
+      damagedRanges = [],
       hasBackup,
       isDiskFull,
       seeding,
@@ -51,6 +53,7 @@ export function describeStorage(rows: readonly StorageRow[]): string[] {
     } = row;
     const parts = [region.padEnd(width), `checkpoints ${megabytes(checkpointBytes)}`];
     if (isDiskFull) parts.push('DISK FULL: writes are refused');
+    if (damagedRanges.length > 0) parts.push(`DAMAGED beyond repair: ${damagedRanges.join(', ')}`);
     if (fullRanges.length > 0) parts.push(`LOG FULL: writes are refused in ${fullRanges.join(', ')}`);
     if (incompleteRanges.length > 0)
       parts.push(`UNAVAILABLE until the rest of a transaction arrives: ${incompleteRanges.join(', ')}`);

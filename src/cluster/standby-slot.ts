@@ -48,7 +48,7 @@ export class StandbySlot {
   }
 
   #create(): Standby | undefined {
-    const { shared, number, origin, root, home, peers, openStore, dropStore, memory } = this.#options;
+    const { shared, number, origin, root, home, peers, openStore, memory } = this.#options;
     if (home.follow === undefined) return undefined;
     return new Standby({
       ...shared,
@@ -56,10 +56,7 @@ export class StandbySlot {
       origin,
       follow: home.follow,
       memory,
-      async openStore(isDamaged) {
-        if (isDamaged) await dropStore(`${root}/store`);
-        return openStore(`${root}/store`, memory.store);
-      },
+      openStore: () => openStore(`${root}/store`, memory.store),
       leaderHorizons: async () => {
         const leader = home.leader();
         return leader === undefined ? [] : peers.call(leader, 'horizons', number);

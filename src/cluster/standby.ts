@@ -29,7 +29,7 @@ import {
   type PartitionReader,
   SpaceReclaimer,
 } from '../partition/index.ts';
-import { INTERPRETERS, type Region, type StandbyProgress } from '../region/index.ts';
+import { INTERPRETERS, type Region, Scrubber, type StandbyProgress } from '../region/index.ts';
 import { CooperativeScheduler, type Runtime } from '../runtime/index.ts';
 import { type Store, StoreFailedError } from '../store/index.ts';
 import { problemReporter } from './cluster-error.ts';
@@ -53,8 +53,7 @@ export interface StandbyOptions {
   readonly shard: number;
   readonly follow: () => StandbyLog;
   readonly memory: NodeMemory;
-  /** With `isDamaged`, deletes the store first. */
-  readonly openStore: (isDamaged: boolean) => Promise<Store>;
+  readonly openStore: () => Promise<Store>;
   readonly leaderHorizons: () => Promise<readonly CollectedHorizon[]>;
   /** Asks the leader to keep the log that follows these positions. */
   readonly holdLog: (applied: StandbyProgress['applied']) => Promise<void>;
@@ -84,10 +83,10 @@ export class Standby {
   readonly #loop: Loop;
   readonly #leaderLoop: Loop;
   #store: Store | undefined;
+  #scrubber: Scrubber | undefined;
   #views: Views | undefined;
   #advancing: PartitionHost | undefined;
   #failure: unknown;
-  #isStoreDamaged = false;
   #isIdle = false;
   #horizons: readonly CollectedHorizon[] = [];
   #applied: StandbyProgress['applied'] = [];
@@ -112,6 +111,7 @@ export class Standby {
     // Closing the log interrupts a long replay, and abandoning the host interrupts the work after it.
     await Promise.all([this.#loop.stop(), this.#log.close(), this.#advancing?.abandon()]);
     await this.#closeViews();
+    this.#scrubber?.stop();
     return this.#store;
   }
 
@@ -122,17 +122,20 @@ export class Standby {
     const startMs = runtime.monotonicMs();
     try {
       if (this.#failure !== undefined) throw this.#failure;
-      if (this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION)) await this.#openViews();
+      const isOutdated = this.#views?.accountLsn !== this.#log.tail(DIRECTORY_PARTITION);
+      if (isOutdated || this.#views?.host.repairs.isDue) await this.#openViews();
       this.#advancing = this.#views?.host;
       if (this.#views !== undefined && !this.#loop.isStopped) await this.#advance(this.#views);
-      this.isWarm = this.#views !== undefined && runtime.monotonicMs() - startMs < WARM_STEP_MS;
+      this.isWarm =
+        this.#views?.host.repairs.failedRanges.length === 0 && runtime.monotonicMs() - startMs < WARM_STEP_MS;
     } catch (error) {
       this.isWarm = false;
       await this.#closeViews();
       if (error instanceof StoreFailedError) {
+        this.#scrubber?.stop();
+        this.#scrubber = undefined;
         await this.#store?.close();
         this.#store = undefined;
-        this.#isStoreDamaged = true;
       }
       throw error;
     }
@@ -140,18 +143,20 @@ export class Standby {
 
   /** Opens the partitions as a restart would, which covers splits, new policies and rollbacks. */
   async #openViews(): Promise<void> {
-    const { runtime, origin, openStore, memory } = this.#options;
+    const { runtime, logger, origin, openStore, memory } = this.#options;
     const log = this.#log;
     await this.#closeViews();
     const logged = await readableAccount(log);
     // The last entry of a retired shard's log is an account without it.
     if (logged === undefined || this.#options.shard >= shardCountOf(logged)) return;
     const account = shardState(logged, this.#options.shard);
-    this.#store ??= await openStore(this.#isStoreDamaged);
-    this.#isStoreDamaged = false;
+    this.#store ??= await openStore();
+    const warn = (line: string) => logger.warn(`standby: ${line}`);
+    const onError = (error: unknown) => warn(`a scrub has ended early: ${error}`);
+    this.#scrubber ??= new Scrubber({ runtime, store: this.#store.files, onError });
     const blobs = log.blobs('.checkpoint');
     // The leader reports and replaces a damaged checkpoint.
-    const checkpoints = blobs && new CheckpointCatalog(blobs, () => undefined, runtime.compression);
+    const checkpoints = blobs && new CheckpointCatalog(blobs, undefined, runtime.compression);
     await checkpoints?.load();
     const host = new PartitionHost({
       cacheBytesMax: memory.standbyCacheBytes,
@@ -165,6 +170,7 @@ export class Standby {
       fencing: () => account.fencing,
       endsByEntry: () => account.consistency.level === 'Strong',
       mayExpire: () => false,
+      warn,
       onFailed: (reason) => {
         if (this.#views?.host === host) this.#failure = reason;
       },
@@ -176,7 +182,7 @@ export class Standby {
 
   async #advance(views: Views): Promise<void> {
     const { host, store } = views;
-    const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
+    const partitions = host.undamaged();
     for (const partition of partitions) await partition.recover(async () => host.backpressure());
     await this.#collect(views);
     views.reclaimer.tick().catch((error: unknown) => {

@@ -31,6 +31,7 @@ export {
   registerOf,
   type StoredPut,
 } from '../merge/index.ts';
+export { DamagedRangeError } from '../store/index.ts';
 export { DirtyLookup, impliedValues } from './cache/dirty-lookup.ts';
 export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
@@ -48,6 +49,7 @@ export {
 } from './checkpoint/checkpoint-catalog.ts';
 export { Checkpoint } from './checkpoint/checkpoint-file.ts';
 export { crossedFences, fencesOver } from './checkpoint/partition-history.ts';
+export { rebuildObstacle } from './checkpoint/rebuild-sources.ts';
 export { writeCheckpoint } from './checkpoint/write-checkpoint.ts';
 export {
   type Change,
@@ -77,6 +79,7 @@ export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/ho
 export { PartitionHost } from './host/partition-host.ts';
 export { RETIRED_VIEWS_MS } from './host/partition-lifecycle.ts';
 export { holds } from './host/split-lineage.ts';
+export { clearViews } from './host/stored-partitions.ts';
 export { withComputed, withDerivedTokens } from './indexing/derived-indexers.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';

@@ -1,3 +1,4 @@
+import type { DatabaseError } from '../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Fence, StoredPut } from '../merge/index.ts';
 import type { DirtyItems } from './cache/dirty-item.ts';
@@ -43,7 +44,7 @@ export interface ReadableItems
 
 /** For point reads, queries and change feeds. */
 export interface PartitionReader
-  extends Pick<ReplicatedPartition, 'number' | 'vector' | 'coveredLsn' | 'read'> {
+  extends Pick<ReplicatedPartition, 'number' | 'vector' | 'coveredLsn' | 'read' | 'isSuspended'> {
   /** The partition number in its items' rids: that of its first ancestor, if it came from a split. */
   readonly family: PartitionNumber;
   /** The position of the in-memory state, which includes writes that are not durable yet. */
@@ -64,6 +65,8 @@ export interface PartitionReader
   readonly recent: Pick<RecentChanges, 'count' | 'after'>;
   readonly deletedSpans: Pick<DeletedSpans, 'open'>;
   readonly isEnded: boolean;
+  /** Set while its views are damaged. No job may then write them, or trim its log. See host/repairs.ts. */
+  readonly damage: DatabaseError | undefined;
   /** @throws DatabaseError the reason why the partition has ended, if it has. */
   demandOpen(): void;
   /** False for an ancestor's item that went to another child of the split. */

@@ -62,6 +62,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly #retries: RetryTable;
   readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
+  damage: DatabaseError | undefined;
   readonly #deletedSpans = new DeletedSpans();
   readonly #recent = new RecentChanges();
 
@@ -193,6 +194,10 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   get isEnded(): boolean {
     return this.sequencer.isClosed;
+  }
+
+  get isSuspended(): boolean {
+    return this.damage !== undefined && this.isEnded;
   }
 
   demandOpen(): void {

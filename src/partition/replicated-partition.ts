@@ -8,6 +8,8 @@ export interface ReplicatedPartition {
   /** The writes that are durable and applied in this region. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
   readonly prepared: Pick<PreparedParts, 'hasFinished' | 'isFenced' | 'isReplaced' | 'own'>;
+  /** While its views are being repaired, its log can be read, but it receives nothing. */
+  readonly isSuspended: boolean;
   /** LSN of the last durable entry. */
   tail(): Lsn;
   /**

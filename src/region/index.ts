@@ -60,5 +60,6 @@ export {
 export { DiskReserve } from './storage/disk-reserve.ts';
 export type { DiskSpace } from './storage/disk-space.ts';
 export { demandKnownLog, type LogIdentity } from './storage/known-logs.ts';
+export { Scrubber } from './storage/scrubber.ts';
 export type { StandbyProgress } from './storage/standby-hold.ts';
 export { stackOf } from './storage/store-recovery.ts';

@@ -4,14 +4,15 @@ import type { Settings } from '../base/index.ts';
 import { memoryCap } from '../base/index.ts';
 import { createFileBlobStore, type FileLog, openFileLog } from '../log/index.ts';
 import { STORE_FORMAT } from '../partition/index.ts';
-import { type Disk, type Runtime, retryWhenFull } from '../runtime/index.ts';
-import { destroyStore, openStore, type Store, StoreFailedError } from '../store/index.ts';
+import { type Disk, damageMessage, type Runtime, retryWhenFull } from '../runtime/index.ts';
+import { isShortage, openStore, type Store, StoreFailedError, setStoreAside } from '../store/index.ts';
 import { originOf } from './account-facts.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import type { RegionDisk } from './region-media.ts';
 import { DiskReserve } from './storage/disk-reserve.ts';
 import { DiskSpace } from './storage/disk-space.ts';
 import { demandKnownLog, type LogIdentity, noteKnownLog } from './storage/known-logs.ts';
+import { REBUILDING } from './storage/store-recovery.ts';
 
 const CHECKPOINT_BYTES = 16 << 20;
 /** A round of checkpoints costs about a third of the CPU of the overwrites that pay for it. */
@@ -95,7 +96,7 @@ export async function openRegionLog(options: RegionLogOptions): Promise<FileLog>
   return log;
 }
 
-/** The store is only a view: one that cannot be opened is deleted, and rebuilt when its partitions open. */
+/** A store that cannot be opened is set aside, and each partition is rebuilt when it opens. */
 export async function openRegionStore(
   options: Pick<
     LocalRegionOptions,
@@ -112,15 +113,14 @@ export async function openRegionStore(
   const cacheBytes =
     options.memory?.cacheBytes ?? memoryCap('storeCache') / Math.max(1, options.regionsInProcess());
   const report = (line: string) => logger.info(`region ${region}: ${line}`, { region });
-  const open = () => openStore({ ...folder, runtime, formatVersion: STORE_FORMAT, cacheBytes, report });
+  const warn = (line: string) => logger.warn(`region ${region}: ${line}`, { region });
+  const open = () => openStore({ ...folder, runtime, formatVersion: STORE_FORMAT, cacheBytes, report, warn });
   try {
     return await open();
   } catch (error) {
-    if (!(error instanceof StoreFailedError)) throw error;
-    logger.warn(
-      `region ${region}: the store cannot be opened (${error.message}); rebuilding it from the log`,
-    );
-    await destroyStore(folder);
+    if (!(error instanceof StoreFailedError) || isShortage(error)) throw error;
+    const finding = `the store in ${paths.store} cannot be opened: ${error.message}`;
+    warn(damageMessage(finding, await setStoreAside(folder), REBUILDING));
     return open();
   }
 }

@@ -5,9 +5,8 @@ import { guardDefinitions, RequestForwarder, type UnservedRequests } from '../en
 import type { LogDamagedError } from '../log/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';
-import { destroyStore, type Store, StoreFailedError } from '../store/index.ts';
+import { type Store, StoreFailedError, setStoreAside } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
-import { LogScrub } from './jobs/log-scrub.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import { openRegion } from './region.ts';
 import { RegionApis } from './region-apis.ts';
@@ -19,6 +18,7 @@ import type { RegionDisk } from './region-media.ts';
 import { regionMemory } from './region-memory.ts';
 import type { RegionAddresses } from './region-options.ts';
 import type { FillTally } from './storage/fill-tally.ts';
+import { Scrubber } from './storage/scrubber.ts';
 import { StoreRecovery, type StoreRemedy, stackOf } from './storage/store-recovery.ts';
 
 const REOPEN_RETRY_MS = 1000;
@@ -31,8 +31,7 @@ interface Open extends RegionDisk {
   readonly apis: RegionApis;
   /** Reaches all shards of the region. */
   readonly engine: Region['engine'];
-  readonly scrub: LogScrub;
-  readonly stopStoreScrub: Cancel | undefined;
+  readonly scrub: Scrubber;
   /** The store has run out of space, and serves reads until there is room to reopen it. */
   awaitsRoom?: true;
 }
@@ -71,7 +70,7 @@ export class RegionOpener {
       logger,
       region,
       openStore,
-      destroyStore: () => destroyStore({ disk: options.disk, directory: paths.store }),
+      setStoreAside: () => setStoreAside({ disk: options.disk, directory: paths.store }),
     });
   }
 
@@ -130,13 +129,18 @@ export class RegionOpener {
         await region.abandon();
         throw failure;
       }
-      void store.files?.damaged.then(fail);
       const { api, apis, engine } = this.#createApis(region, fail, isOver);
-      const { runtime } = this.#options;
-      const stopStoreScrub = store.files?.scrub();
-      const scrub = new LogScrub({ runtime, log, onDamage: (damage) => this.#warnOfRot(damage) });
+      const scrub = new Scrubber({
+        runtime: this.#options.runtime,
+        log,
+        onLogDamage: (damage) => this.#warnOfRot(damage),
+        checkpoints: region.storage,
+        store: store.files,
+        onError: (error) =>
+          this.#options.logger.warn(`region ${this.#options.region}: a scrub has ended early: ${error}`),
+      });
       this.#addresses = region.addresses;
-      open = { region, storage, log, store, api, apis, engine, scrub, stopStoreScrub };
+      open = { region, storage, log, store, api, apis, engine, scrub };
       if (failure !== undefined) void this.#awaitRoom(open);
       return open;
     } catch (error) {
@@ -301,11 +305,10 @@ export class RegionOpener {
     await open.store.close();
   }
 
-  #detach({ storage, apis, scrub, stopStoreScrub }: Open): void {
+  #detach({ storage, apis, scrub }: Open): void {
     this.current = undefined;
     apis.close();
     scrub.stop();
     storage.space.stop();
-    stopStoreScrub?.();
   }
 }

@@ -16,6 +16,7 @@ import { ChunkIndex } from '../log/index.ts';
 import { PartitionHost, type PartitionReader, type PartitionTable } from '../partition/index.ts';
 import { Levels, WritePacer } from '../replication/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import { DamagedRangeError } from '../store/index.ts';
 import { endsItemsOf, levelDemand, originOf, peersOf } from './account-facts.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { RegionJobs } from './jobs/region-jobs.ts';
@@ -43,10 +44,15 @@ const PACING_SHARE = 0.1;
 const OPERATION_TIMEOUT_MS = 5000;
 
 /** Resolves when its partitions are open and replication has begun, not when it has caught up. */
-export async function openRegion(options: RegionOptions): Promise<Region> {
+export async function openRegion(given: RegionOptions): Promise<Region> {
+  // A job that meets damaged views need not report them: the host repairs that partition alone.
+  const onFailed = (reason: unknown) => {
+    if (!(reason instanceof DamagedRangeError)) given.onFailed(reason);
+  };
+  const options = { ...given, onFailed };
   // Await this before the node reads the account: it must miss no change between that and `open`.
   const storage = options.storage && (await new RegionStorage(options, options.storage).load());
-  const node = new RegionNode(options, storage);
+  const node = new RegionNode(options, storage, given.onFailed);
   await node.open();
   return node;
 }
@@ -69,7 +75,11 @@ class RegionNode implements Region {
   readonly #permission: WritePermission;
   #isStopped = false;
 
-  constructor(options: RegionOptions, storage: RegionStorage | undefined) {
+  constructor(
+    options: RegionOptions,
+    storage: RegionStorage | undefined,
+    onHostFailed: RegionOptions['onFailed'],
+  ) {
     const { log, directory, region, onFailed } = options;
     this.#options = options;
     this.#clock = new RegionClock(options.runtime, storage?.skews.note, options.sharedClockMs);
@@ -78,7 +88,7 @@ class RegionNode implements Region {
     this.name = region;
     this.origin = originOf(directory.state, region);
     this.storage = storage;
-    this.#host = this.#createHost();
+    this.#host = this.#createHost(onHostFailed);
     const isAdmitted = () => this.#permission.isAdmitted && this.#peers.replication !== undefined;
     this.#takeover = new Takeover({ ...options, origin: this.origin, host: this.#host, isAdmitted });
     this.#levels = createLevels(options, this, this.#host, this.#takeover);
@@ -127,8 +137,8 @@ class RegionNode implements Region {
     });
   }
 
-  #createHost(): PartitionHost {
-    const { log, store, directory, onFailed, memory = MEMORY_DEFAULT } = this.#options;
+  #createHost(onFailed: RegionOptions['onFailed']): PartitionHost {
+    const { log, store, directory, memory = MEMORY_DEFAULT } = this.#options;
     return new PartitionHost({
       chunkIndex: new ChunkIndex(),
       runtime: this.runtime,
@@ -140,7 +150,12 @@ class RegionNode implements Region {
       expiryMs: () => this.#clock.peers.earliestMs(),
       endsByEntry: () => directory.state.consistency.level === 'Strong',
       mayExpire: () => this.#clock.peers.isConfirmed || directory.state.regions.length === 1,
-      warn: this.#options.warn,
+      warn: (line) => this.#options.warn?.(`region ${this.name}: ${line}`),
+      onSuspension: (number) => {
+        this.#peers.replication?.suspensionChanged(number);
+        // The damage may have kept it from applying its part of another region's transaction.
+        this.storage?.onSkipping(Promise.resolve());
+      },
       ...memory,
       ...this.storage?.hostOptions,
       fencing: () => directory.state.fencing,
@@ -188,6 +203,7 @@ class RegionNode implements Region {
       this.storage?.joinMoves(this.#parts, cleared);
       await cleared;
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
+      await this.#host.repairs.releaseSetAside();
       if (directory.state.regions.length > 1) this.#clock.beginCheck();
       await this.#peers.open(this.#parts);
     } catch (error) {

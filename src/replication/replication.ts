@@ -142,6 +142,13 @@ export class Replication {
     this.#options.pacer?.dropped(number);
   }
 
+  /** Call it when a partition is suspended for a repair, and when it serves again. */
+  suspensionChanged(number: PartitionNumber): void {
+    this.#intake.drop(number);
+    if (this.#options.table.get(number)?.isSuspended) this.#sources.unsubscribe(number);
+    else this.#sources.subscribe(number);
+  }
+
   #receiveFailed(error: unknown): void {
     this.#intake.reset();
     this.restart('a partition could not receive');

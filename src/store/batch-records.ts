@@ -1,10 +1,10 @@
 /** The records of a batch, from its first write until it is a file. */
 import { assert, compareBytes, sortInTurns } from '../base/index.ts';
-import { compareRecords, copyInto, type StoredRecord } from './files/record.ts';
+import { compareAt, compareRecords, copyInto, type StoredRecord } from './files/record.ts';
 import type { RunFile } from './files/run-file.ts';
 import type { RunWriter } from './files/run-writer.ts';
 import { NO_BYTES, returnBuffer, takeBuffer } from './files/spare-buffers.ts';
-import { ALL_KEYS, prefixOf } from './runs.ts';
+import { ALL_KEYS, type KeyRange, prefixOf } from './runs.ts';
 
 const CHUNK_BYTES = 256 << 10;
 const RECORDS_PER_TURN = 64;
@@ -39,6 +39,17 @@ export class BatchRecords {
     else group.push(record);
     this.#used += size;
     this.bytes += size;
+  }
+
+  retract({ from, to }: KeyRange): void {
+    const isOutside = ({ bytes, keyAt, valueAt }: StoredRecord) =>
+      compareAt(bytes, keyAt, valueAt, from) < 0 || compareAt(bytes, keyAt, valueAt, to) >= 0;
+    this.bytes = 0;
+    for (const [prefix, group] of this.#groups) {
+      const kept = group.filter(isOutside);
+      this.#groups.set(prefix, kept);
+      for (const { keyAt, end } of kept) this.bytes += end - keyAt;
+    }
   }
 
   /** Writes the last record of each key, and closes the writer. */

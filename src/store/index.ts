@@ -1,13 +1,14 @@
 /**
  * The ordered key-value store that holds the views materialized from the log: items and indexes.
  *
- * The store is disposable. After any failure it can be rebuilt from a checkpoint and the log, so it never has
- * to repair damage. It does have to detect it, because a silently missing or outdated record would give wrong
- * answers.
+ * The store repairs nothing: its owner clears a damaged range of keys, and rebuilds it from a checkpoint and
+ * the log. The store has to detect damage, because a silently missing or outdated record would give wrong
+ * answers. It also has to confine it, and to delete no damaged file, because it may be the last copy.
  *
  * It is a log-structured merge tree of immutable, checksummed files (decision 176):
  * - `files` reads and writes one file.
  * - `runs.ts` arranges files into sorted runs, and `manifest.ts` stores that.
+ * - `damage-map.ts` knows which keys cannot be read.
  * - `reads` has lookups, snapshots and cursors.
  * - `compaction` keeps the runs few.
  * - `leveldb` migrates the stores of data format 5 and earlier.
@@ -16,13 +17,16 @@
  */
 export { storeBytes } from './disk-use.ts';
 export { demandMigrationRoom } from './leveldb/migration.ts';
-export { destroyStore, openStore } from './open-store.ts';
+export { destroyStore, openStore, setStoreAside } from './open-store.ts';
+export { overlaps } from './runs.ts';
 export { scanBatches } from './scan-batches.ts';
 export {
+  DamagedRangeError,
   type ScanRange,
   type Store,
   type StoreBatch,
   type StoreCursor,
+  type StoreDamage,
   StoreDamagedError,
   StoreFailedError,
   type StoreFiles,

@@ -9,11 +9,11 @@
  * and its owner replays the log from there.
  */
 import { ByteReader, ByteWriter, crc32 } from '../base/index.ts';
-import { readWholeFile, replaceFile } from '../runtime/index.ts';
+import { damageMessage, readWholeFile, replaceFile } from '../runtime/index.ts';
 import { RunFile } from './files/run-file.ts';
 import { asDamage, damageIn, type RunFolder } from './files/run-folder.ts';
 import { type Extent, filesOf, type Runs, runOf, wholeFile } from './runs.ts';
-import { StoreVersionError } from './store.ts';
+import { StoreDamagedError, StoreVersionError } from './store.ts';
 
 export const MANIFEST = 'runs.manifest';
 export const RUN_FILES = /^[bc]\d+\.run$/;
@@ -53,10 +53,14 @@ export function writeManifest(folder: RunFolder, manifest: Manifest): Promise<vo
 
 /**
  * Reads the manifest and the batches after it, and deletes the files that a crash has left over. An empty
- * folder gets a manifest of `formatVersion`. @throws StoreDamagedError, StoreVersionError, or the disk's
- * error.
+ * folder gets a manifest of `formatVersion`. With `warn`, a batch whose keys are unknown because of damage is
+ * set aside with all later ones. @throws StoreDamagedError, StoreVersionError, or the disk's error.
  */
-export async function recoverManifest(folder: RunFolder, formatVersion: number): Promise<Manifest> {
+export async function recoverManifest(
+  folder: RunFolder,
+  formatVersion: number,
+  warn?: (line: string) => void,
+): Promise<Manifest> {
   const { disk, directory } = folder;
   const names = await disk.list(directory);
   const unused = new Set(names.filter((name) => RUN_FILES.test(name)));
@@ -69,11 +73,20 @@ export async function recoverManifest(folder: RunFolder, formatVersion: number):
   let { lastBatch, runs } = stored;
   for (const name of unused)
     if (name[0] === 'b') lastBatch = Math.max(lastBatch, Number.parseInt(name.slice(1), 10));
-  for (const { name } of filesOf(runs)) if (!unused.delete(name)) throw damageIn(name, 'it is missing');
+  // The manifest has the keys of these files, so a missing one is damage like any other that a read finds.
+  for (const { name } of filesOf(runs)) unused.delete(name);
   for (let number = stored.lastBatch + 1; number <= lastBatch; number++) {
     const name = batchName(number);
-    if (!unused.delete(name)) throw damageIn(name, 'it is missing');
-    runs = [runOf(number, [wholeFile(new RunFile(folder, name, folder.sizeOf(name)))]), ...runs];
+    try {
+      if (!unused.delete(name)) throw damageIn(name, 'it is missing');
+      runs = [runOf(number, [wholeFile(new RunFile(folder, name, folder.sizeOf(name)))]), ...runs];
+    } catch (error) {
+      if (warn === undefined || !(error instanceof StoreDamagedError)) throw error;
+      const later = Array.from({ length: lastBatch + 1 - number }, (_, back) => batchName(lastBatch - back));
+      const keptAs = (await folder.setAside(later)).reverse();
+      warn(damageMessage(`in ${directory}, ${error.message}`, keptAs, 'Rebuilding its writes from the log'));
+      lastBatch = number - 1;
+    }
   }
   // After a crash of the process, the names that were just read may not be durable yet.
   await disk.syncDirectory(directory);

@@ -1,11 +1,14 @@
 /**
  * The current runs of a store. It commits each change of them, and deletes a file once no reader needs it.
+ * It sets a damaged one aside instead.
  */
 import { SerialQueue } from '../base/index.ts';
+import { DamageMap } from './damage-map.ts';
 import type { RunFile } from './files/run-file.ts';
 import type { RunFolder } from './files/run-folder.ts';
 import { batchName, type Manifest, outputName, writeManifest } from './manifest.ts';
 import { filesOf, type Runs, runOf, wholeFile } from './runs.ts';
+import { DamagedRangeError, StoreDamagedError } from './store.ts';
 import type { StoreLife } from './store-life.ts';
 
 /** The runs between two changes. */
@@ -24,6 +27,7 @@ interface ObsoleteFile {
 
 export class RunSet {
   readonly folder: RunFolder;
+  readonly damage = new DamageMap();
   readonly #life: StoreLife;
   readonly #formatVersion: number;
   readonly #changes = new SerialQueue();
@@ -63,6 +67,16 @@ export class RunSet {
 
   has(file: RunFile): boolean {
     return this.#files.has(file);
+  }
+
+  /** The error for the caller of a failed read. Anything but damage fails the whole store. */
+  failRead(error: unknown): Error {
+    if (!(error instanceof StoreDamagedError)) return this.#life.fail(error);
+    const files = [...this.#files.keys(), ...this.#obsolete.map(({ file }) => file)];
+    const file = files.find(({ name }) => name === error.place?.file);
+    if (file === undefined) return this.#life.fail(error);
+    this.damage.note(file, error);
+    return new DamagedRangeError(`The store cannot read this data: ${error.message}.`, error);
   }
 
   pin(): Version {
@@ -132,7 +146,9 @@ export class RunSet {
     this.#obsolete = this.#obsolete.filter(({ file, first, end }) => {
       if (pinned.some(({ number }) => number >= first && number < end)) return true;
       // The next opening deletes a file that cannot be deleted now.
-      this.#removals.take(() => file.remove()).catch(() => undefined);
+      const isDamaged = this.damage.has(file);
+      this.damage.forget(file);
+      this.#removals.take(() => file.remove(isDamaged)).catch(() => undefined);
       return false;
     });
   }

@@ -4,7 +4,7 @@ import { processMemory } from '../base/index.ts';
 import { isDiskFull, sleep } from '../runtime/index.ts';
 import { CompactionStep } from './compaction/compaction-step.ts';
 import { destroyStore } from './open-store.ts';
-import { StoreDamagedError, StoreFailedError, StoreLockedError, StoreVersionError } from './store.ts';
+import { DamagedRangeError, StoreFailedError, StoreLockedError, StoreVersionError } from './store.ts';
 
 const MB = 1_000_000;
 
@@ -55,7 +55,7 @@ test("a file with another file's bytes is damaged", async () => {
   const store = await open();
   for (const fill of 'ab') await store.write(records({ to: 1, bytes: 1, fill }));
   disk.overwrite('store/b2.run', 0, disk.contents('store/b1.run'));
-  expect(() => store.get(keyOf(0))).toThrow(StoreDamagedError);
+  expect(() => store.get(keyOf(0))).toThrow(DamagedRangeError);
 });
 
 test('a store with hardly any writes holds no overwritten records, and a lookup reads one block', async () => {

@@ -3,7 +3,7 @@
  * log and no memtable, because the region's log and its dirty items are those.
  */
 import { assert, SerialQueue } from '../base/index.ts';
-import { CooperativeScheduler } from '../runtime/index.ts';
+import { CooperativeScheduler, fileFolder, releaseSetAside } from '../runtime/index.ts';
 import { BatchRecords } from './batch-records.ts';
 import { Compactor } from './compaction/compactor.ts';
 import { CompactionPolicy } from './compaction/policy.ts';
@@ -13,10 +13,11 @@ import type { Manifest } from './manifest.ts';
 import { lookUp } from './reads/lookup.ts';
 import { RunSnapshot } from './reads/run-snapshot.ts';
 import { RunSet } from './run-set.ts';
-import { ALL_KEYS, type KeyRange, replaced, select, totalBytes, within } from './runs.ts';
+import { ALL_KEYS, type KeyRange, overlaps, replaced, select, totalBytes, within } from './runs.ts';
 import { scanBatches } from './scan-batches.ts';
 import { scrub } from './scrub.ts';
 import {
+  DamagedRangeError,
   type Store,
   type StoreBatch,
   StoreFailedError,
@@ -59,12 +60,15 @@ export class RunStore implements Store {
     this.#compactor = new Compactor(this.#set, life, new CompactionPolicy(this.#unitBytes));
     this.#scheduler = new CooperativeScheduler(folder.runtime);
     this.files = {
-      damaged: life.damaged,
+      damage: () => this.#set.damage.within(this.#set.runs),
+      onDamage: (listener) => this.#set.damage.onGrown(listener),
+      releaseSetAside: () =>
+        this.#set.removed().then(() => releaseSetAside(fileFolder(folder.disk, folder.directory))),
       lackingBytes: () => life.lackingBytes,
       sizeOf: (from, to) => this.#sizeOf({ from, to }),
       compact: (from, to) => this.#compactor.request({ from, to }),
       settled: () => this.#compactor.settled().then(() => this.#set.removed()),
-      scrub: () => scrub(this.#set, (damage) => life.fail(damage)),
+      scrub: (pace) => scrub(this.#set, pace),
     };
     this.#compactor.noteChange();
   }
@@ -74,7 +78,7 @@ export class RunStore implements Store {
     try {
       return lookUp(this.#set.runs, key);
     } catch (error) {
-      throw this.#life.fail(error);
+      throw this.#set.failRead(error);
     }
   }
 
@@ -107,6 +111,7 @@ export class RunStore implements Store {
         assert(!isEnded, 'a finished batch accepts no writes');
         records.set(key, value);
       },
+      retract: (from, to) => records.retract({ from, to }),
       commit: async () => {
         end();
         this.#life.check();
@@ -122,9 +127,14 @@ export class RunStore implements Store {
   async clear(from: Uint8Array, to: Uint8Array): Promise<void> {
     this.#life.check();
     const range = { from: Buffer.from(from), to: Buffer.from(to) };
-    await this.#writes.take(() =>
-      this.#sizeOf(range) < CUT_SHARE_MIN * this.#unitBytes ? this.#writeTombstones(range) : this.#cut(range),
-    );
+    await this.#writes.take(async () => {
+      const isDamaged = this.files.damage().some((damage) => overlaps(damage, range));
+      if (isDamaged || this.#sizeOf(range) >= CUT_SHARE_MIN * this.#unitBytes) return this.#cut(range);
+      await this.#writeTombstones(range).catch((error: unknown) => {
+        if (!(error instanceof DamagedRangeError)) throw error;
+        return this.#cut(range);
+      });
+    });
   }
 
   close(): Promise<void> {

@@ -105,6 +105,10 @@ export function intersection(a: KeyRange, b: KeyRange): KeyRange {
   };
 }
 
+export function overlaps(a: KeyRange, b: KeyRange): boolean {
+  return compareBytes(a.from, b.to) < 0 && compareBytes(b.from, a.to) < 0;
+}
+
 /** The parts of `extents` within a range. Reads only index blocks, of the files at its two ends. */
 export function within(extents: readonly Extent[], range: KeyRange): Extent[] {
   const found = extents.slice(...placesOf(extents, range));

@@ -1,5 +1,4 @@
 /** Verifies whole files, to find damage before a read needs the bytes. */
-import { type Cancel, sleep } from '../runtime/index.ts';
 import type { BlockHandle } from './files/block.ts';
 import type { RunFile } from './files/run-file.ts';
 import { returnBuffer, takeBuffer } from './files/spare-buffers.ts';
@@ -8,47 +7,44 @@ import { filesOf } from './runs.ts';
 import { StoreDamagedError } from './store.ts';
 
 const READ_BYTES = 128 << 10;
-/** The pause before each read, which limits a scrub to about 4 MiB a second. */
-const READ_PAUSE_MS = 32;
-const PASS_PAUSE_MS = 60_000;
 
-/** Verifies the files of an open store in slow passes, until it finds damage or is cancelled. */
-export function scrub(set: RunSet, onDamage: (damage: StoreDamagedError) => void): Cancel {
-  const { runtime } = set.folder;
+type Pace = (bytes: number) => Promise<boolean>;
+
+/** See `StoreFiles.scrub`. */
+export async function scrub(set: RunSet, pace: Pace): Promise<void> {
   let isStopped = false;
-  const verify = async (file: RunFile): Promise<void> => {
+  for (const file of filesOf(set.runs)) {
     const isWanted = () => !isStopped && set.has(file);
-    try {
-      if (isWanted()) await verifyFile(file, () => sleep(runtime, READ_PAUSE_MS).then(isWanted));
-    } catch (error) {
-      // Another failure, such as a lack of descriptors, says nothing about the file.
-      if (!isWanted() || !(error instanceof StoreDamagedError)) return;
-      isStopped = true;
-      onDamage(error);
-    }
-  };
-  const pass = async (): Promise<void> => {
-    for (const file of filesOf(set.runs)) await verify(file);
-    if (!isStopped) cancelTimer = runtime.after(PASS_PAUSE_MS, () => void pass());
-  };
-  let cancelTimer = runtime.after(PASS_PAUSE_MS, () => void pass());
-  return () => {
-    isStopped = true;
-    cancelTimer();
-  };
+    const paceFile = async (bytes: number) => {
+      isStopped ||= !(await pace(bytes));
+      return isWanted();
+    };
+    // Another failure, such as a lack of descriptors, says nothing about the file.
+    const note = (error: unknown) => {
+      if (isWanted() && error instanceof StoreDamagedError) set.damage.note(file, error);
+    };
+    if (isWanted() && (await paceFile(0))) await verifyFile(file, paceFile, note).catch(note);
+  }
 }
 
-/** Reads every byte of a file from the disk, while `goesOn` says so. @throws StoreDamagedError */
-export async function verifyFile(file: RunFile, goesOn: () => Promise<boolean>): Promise<void> {
-  const reads = readsOf(file);
-  while (await goesOn()) {
-    const handles = reads.next().value;
-    if (handles === undefined) return;
+/**
+ * Reads every byte of a file from the disk, while `pace` says so. It goes on after a damaged data block,
+ * unless `onDamage` throws. @throws StoreDamagedError for other damage.
+ */
+export async function verifyFile(file: RunFile, pace: Pace, onDamage: (error: unknown) => void) {
+  for (const handles of readsOf(file)) {
     const { offset } = handles[0] as BlockHandle;
     const length = handles.reduce((sum, handle) => sum + handle.length, 0);
+    if (!(await pace(length))) return;
     const bytes = takeBuffer(length);
     await file.folder.read(file.name, { offset, length }, bytes);
-    for (const handle of handles) file.verify(bytes, handle.offset - offset, handle);
+    for (const handle of handles) {
+      try {
+        file.verify(bytes, handle.offset - offset, handle);
+      } catch (error) {
+        onDamage(error);
+      }
+    }
     returnBuffer(bytes);
   }
 }

@@ -1,6 +1,6 @@
 import { assert } from '../base/index.ts';
 import { isDiskFull, lacksDescriptors } from '../runtime/index.ts';
-import { StoreDamagedError, StoreFailedError } from './store.ts';
+import { StoreFailedError } from './store.ts';
 
 /**
  * Whether an error, or its cause, says that the system lacks disk space, descriptors or memory. That says
@@ -21,11 +21,6 @@ export class StoreLife {
   #isClosing = false;
   #users = 0;
   #onUnused: (() => void)[] = [];
-  #onDamage: (damage: StoreDamagedError) => void = () => undefined;
-  /** Resolves when the store fails because of damage. */
-  readonly damaged = new Promise<StoreDamagedError>((resolve) => {
-    this.#onDamage = resolve;
-  });
 
   get hasFailed(): boolean {
     return this.#failure !== undefined;
@@ -66,7 +61,6 @@ export class StoreLife {
   /** Marks the store as failed, and returns the error to throw. The first cause is kept. */
   fail(cause: unknown): StoreFailedError {
     this.#failure ??= { cause };
-    if (cause instanceof StoreDamagedError) this.#onDamage(cause);
     return this.#failedError();
   }
 
@@ -93,7 +87,6 @@ export class StoreLife {
   #failedError(): StoreFailedError {
     const cause = this.#failure?.cause;
     const reason = cause instanceof Error ? cause.message : String(cause);
-    const Failure = cause instanceof StoreDamagedError ? StoreDamagedError : StoreFailedError;
-    return new Failure(`the store failed: ${reason}`, { cause });
+    return new StoreFailedError(`the store failed: ${reason}`, { cause });
   }
 }

@@ -1,3 +1,4 @@
+import { DatabaseError } from '../errors/index.ts';
 import type { Cancel } from '../runtime/index.ts';
 
 /** One change of a batch; `value: undefined` deletes. */
@@ -13,14 +14,33 @@ export interface ScanRange {
   readonly reverse?: boolean;
 }
 
-/** The store has failed: close and reopen it, and rebuild it if reopening fails. */
+/** The store has failed: close and reopen it, and set it aside if reopening fails. */
 export class StoreFailedError extends Error {
   override name = 'StoreFailedError';
 }
 
-/** Stored bytes differ from what was written. Reopening cannot help: rebuild the store. */
+/** Stored bytes differ from what was written. Callers get it only if a store cannot open. */
 export class StoreDamagedError extends StoreFailedError {
   override name = 'StoreDamagedError';
+  /** The damaged file, and the offset of the block if only one is damaged. */
+  place: { readonly file: string; readonly offset?: number } | undefined;
+}
+
+/** A range of keys cannot be read. The store goes on, and serves all other keys. */
+export class DamagedRangeError extends DatabaseError {
+  override name = 'DamagedRangeError';
+
+  constructor(message: string, cause?: unknown) {
+    super('ServiceUnavailable', message, { cause });
+  }
+}
+
+/** The keys in [from, to) cannot be read until their owner clears them. */
+export interface StoreDamage {
+  readonly from: Uint8Array;
+  readonly to: Uint8Array;
+  /** Names the file by its path, and says what is wrong with it. */
+  readonly finding: string;
 }
 
 /** A newer version wrote the store. It is not corrupt and must not be destroyed. */
@@ -52,9 +72,9 @@ export function demandFormat(
 }
 
 /**
- * Ordered key-value store for materialized views, which can be discarded and rebuilt from the log. Every
- * method rejects (or throws) with StoreFailedError after damage or an I/O error, and after `close`. After
- * a full disk only writes do.
+ * Ordered key-value store for materialized views, which can be rebuilt from the log. A read that meets
+ * damage rejects (or throws) with DamagedRangeError. Every method does so with StoreFailedError after an I/O
+ * error, and after `close`. After a full disk only writes do.
  *
  * Keys must have at least one byte, and sort below eight 0xFF bytes. Callers must not mutate the arguments of
  * `write` or `getMany` until the call resolves, and must never mutate a buffer that the store returns.
@@ -74,7 +94,7 @@ export interface Store {
   write(writes: readonly StoreWrite[]): Promise<void>;
   /** Like `write`, but built incrementally, so that a large batch is not held in memory twice. */
   batch(): StoreBatch;
-  /** Durably deletes every key in [from, to) written by earlier calls. A large range is freed unread. */
+  /** Durably deletes every key in [from, to) written by earlier calls. It need not be readable. */
   clear(from: Uint8Array, to: Uint8Array): Promise<void>;
   /** Completes in-flight writes and waits until every snapshot is closed. */
   close(): Promise<void>;
@@ -82,8 +102,12 @@ export interface Store {
 
 /** The operations that only a store on disk has. */
 export interface StoreFiles {
-  /** Resolves when the store finds damage, in a read or in the background. */
-  readonly damaged: Promise<StoreDamagedError>;
+  /** The damage that was found since the store opened, as far as it has not been cleared. */
+  damage(): StoreDamage[];
+  /** Calls the listener when `damage` has grown, before the caller of an asynchronous read learns of it. */
+  onDamage(listener: () => void): Cancel;
+  /** Call it when all that the store has lost is rebuilt. It bounds the files that were set aside. */
+  releaseSetAside(): Promise<void>;
   /** The size of the write that has found the disk full, or 0. */
   lackingBytes(): number;
   /** About how much disk the keys in [from, to) take, overwritten ones included. */
@@ -92,14 +116,16 @@ export interface StoreFiles {
   compact(from: Uint8Array, to: Uint8Array): void;
   /** Resolves when no compaction can go on for now, and the replaced files are deleted. */
   settled(): Promise<void>;
-  /** Verifies all files in slow passes, and reports through `damaged`. Cancel it before closing the store. */
-  scrub(): Cancel;
+  /** Verifies all files once, and adds to `damage`. Before each read it awaits `pace`, and ends on false. */
+  scrub(pace: (bytes: number) => Promise<boolean>): Promise<void>;
 }
 
 /** An atomic write batch. Call either `commit` or `abandon`, exactly once. */
 export interface StoreBatch {
   /** `undefined` deletes. Later writes of one key win. */
   set(key: Uint8Array, value: Uint8Array | undefined): void;
+  /** Takes back the writes so far to the keys in [from, to). */
+  retract(from: Uint8Array, to: Uint8Array): void;
   /** Applies the batch atomically and resolves once it is durable. Batches take effect in commit order. */
   commit(): Promise<void>;
   /** Discards the buffered writes. */

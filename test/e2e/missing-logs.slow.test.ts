@@ -73,7 +73,12 @@ test('a trimmed log needs the checkpoints or the store', async () => {
   const [checkpoints, store] = [`${own.data}/regions/A/checkpoints`, `${own.data}/regions/A/store`];
   rmSync(checkpoints, { recursive: true });
   renameSync(store, `${own.data}/away`);
-  expect(await refusalWithout([], flags)).toContain('neither the store nor an intact checkpoint');
+  const { server, client } = await startTrimming(own, own.data, ...flags);
+  expect((await client.read(DOCS, 'kept')).status).toBe(503);
+  await server.stop();
+  expect(server.stderr).toMatch(
+    /range 0 of d\/c cannot be repaired: .*neither the store nor an intact checkpoint/,
+  );
   rmSync(store, { recursive: true });
   renameSync(`${own.data}/away`, store);
   await expectKept(flags);

@@ -90,12 +90,12 @@ describe('the store is only a view', () => {
     await expectEverywhere(ready, ids);
   });
 
-  test('damaged beyond opening, it is thrown away and made again', async () => {
+  test('damaged beyond opening, it is set aside and made again', async () => {
     const ids = await fill();
     await writeFile(join(storeOf('One'), 'runs.manifest'), 'garbage');
     const { ready, server } = await start();
     await expectEverywhere(ready, ids);
-    expect(server.stderr).toContain('rebuilding it from the log');
+    expect(server.stderr).toContain('Set aside as runs.manifest.1.damaged');
   });
 });
 
@@ -309,7 +309,7 @@ test('a region makes its views anew for what an older disk led to and nobody rem
   await manage(ready, 'DELETE', `/faults/${second?.id}`);
   await expect
     .poll(() => server.stderr, { timeout: 10_000 })
-    .toMatch(/region One: write .* rebuilding the store/);
+    .toMatch(/region One: write .* rebuilding that partition/);
   expect(await post('/faults/quiesce', { timeoutMs: 20_000 })).toEqual({ equal: true });
   for (const { endpoint } of ready.regions) expect(await idsIn(endpoint)).toEqual(new Set(['y']));
 });

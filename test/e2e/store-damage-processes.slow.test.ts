@@ -1,4 +1,4 @@
-// Every kind of process outlives damage to its store, and rebuilds the store once.
+// Every kind of process outlives damage to its store, and rebuilds each partition once.
 import { randomBytes } from 'node:crypto';
 import { readdirSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ import { SqlClient } from './kit/sql-client.ts';
 
 const KEPT = '/dbs/d/colls/kept/docs';
 const IDS = Array.from({ length: 40 }, (_, n) => `item${n}`);
-const REBUILT = /file \w+\.run is damaged: .*; rebuilding/g;
+const REBUILT = /(?<=file \S+\.run is damaged: .*\. Rebuilding )range \d+ of d\/kept/g;
 const own = ownServers();
 
 interface Running {
@@ -95,11 +95,13 @@ test.each([
   await expectItems(harmed);
   expect((await harmed.client.create(KEPT, 'later')).status).toBe(201);
   expect((await harmed.server.stop()).code).toBe(0);
-  expect(harmed.server.stderr.match(REBUILT), harmed.server.stderr).toHaveLength(1);
+  const rebuilt = harmed.server.stderr.match(REBUILT) ?? [];
+  expect(rebuilt, harmed.server.stderr).not.toEqual([]);
+  expect(rebuilt, harmed.server.stderr).toEqual([...new Set(rebuilt)]);
   expect(harmed.server.stderr).not.toMatch(/process ended|has ended/);
 
   const last = await start(args);
   await expectItems(last);
   expect((await last.client.read(KEPT, 'later')).status).toBe(200);
-  expect(last.server.stderr).not.toContain('rebuilding');
+  expect(last.server.stderr).not.toContain('Rebuilding');
 });

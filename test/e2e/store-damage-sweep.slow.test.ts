@@ -129,7 +129,7 @@ test.each([
       running = await start(flags);
       await work(running, versions, `${file} ${harm} while down`);
     }
-    expect(own.running.map(({ stderr }) => stderr).join('')).toContain('rebuilding');
+    expect(own.running.map(({ stderr }) => stderr).join('')).toContain('Rebuilding');
     await expect.poll(() => queryVersions(running.b, running.b)).toEqual(versions);
   },
   240_000,

@@ -51,7 +51,7 @@ test.each([
 
 test.each([
   ['read', 503, (client: SqlClient) => client.read(DOCS, ID)],
-  ['patch', 408, increment],
+  ['patch', 503, increment],
   ['list', 503, (client: SqlClient) => client.ask('GET', DOCS)],
 ])(
   'a %s that meets a bit flipped while the server runs gets %i and starts a rebuild',
@@ -64,3 +64,16 @@ test.each([
     expect(server.stderr).toContain('does not match its checksum');
   },
 );
+
+test('the scrubber finds damage at the start, and only its container is rebuilt', async () => {
+  const first = await startWithStoredItem();
+  await first.client.makeContainer('e', 'logins');
+  await first.client.create('/dbs/e/colls/logins/docs', 'me');
+  await first.server.stop();
+  flipInStore(storeDirectory(), String(BALANCE));
+  const { server, client } = await start();
+  while (!server.stderr.includes('Rebuilding range 0 of d/c'))
+    expect((await client.read('/dbs/e/colls/logins/docs', 'me')).status).toBe(200);
+  expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
+  expect(server.stderr).not.toContain('e/logins');
+});

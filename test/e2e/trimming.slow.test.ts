@@ -58,7 +58,7 @@ test(
     writeFileSync(newest, readFileSync(newest).fill('!', 100, 104));
     rmSync(`${root}/store`, { recursive: true });
     running = await startTrimming(own, own.data);
-    await eventually(() => expect(running.server.stderr).toContain('skips and replaces'));
+    await eventually(() => expect(running.server.stderr).toContain('Writing another'));
     expect((await readFeed(running.client)).values).toEqual(writer.values);
     expect((await manage(running.ready, 'POST', '/split', { container: 'd/c' })).json.isDone).toBe(true);
     await outrun(writer, running);

@@ -90,8 +90,11 @@ class MemoryStore implements Store {
 
   batch(): StoreBatch {
     this.#life.check();
-    const writes: StoreWrite[] = [];
+    let writes: StoreWrite[] = [];
     return {
+      retract: (from, to) => {
+        writes = writes.filter(({ key }) => Buffer.compare(key, from) < 0 || Buffer.compare(key, to) >= 0);
+      },
       set: (key, value) => void writes.push({ key, value }),
       commit: () => this.write(writes),
       abandon: async () => undefined,

@@ -30,6 +30,7 @@ import { reachedFrom } from '../simulation/environment/reached-directory.ts';
 import { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { type LinkQuality, SimulatedNetwork } from '../simulation/environment/simulated-network.ts';
 import { type SimulatedMachine, SimulatedRuntime } from '../simulation/environment/simulated-runtime.ts';
+import { SimulatedStore } from '../simulation/environment/simulated-store.ts';
 import { Trace } from '../simulation/environment/trace.ts';
 import { createMemoryStore, MemoryStoreState } from './memory-store.ts';
 
@@ -74,6 +75,8 @@ export interface RegionDeploymentOptions extends Partial<Omit<AccountPlan, 'id'>
   readonly threadWaitMs?: (kind: ScriptKind) => number;
   /** Restarts a region that has copied checkpoints, as a server does. Otherwise that is one of `failures`. */
   readonly loadsSeeds?: boolean;
+  /** Gives each region the product's store on a simulated disk, in place of one in memory. See `stores`. */
+  readonly hasStoreFiles?: boolean;
   /** Policies of the container. */
   readonly container?: JsonObject;
   /** What each life of a region gets in the place of its log and of the directory, and further options. */
@@ -122,6 +125,8 @@ export class RegionDeployment {
   readonly accountLog: Log;
   readonly random: SeededRandom;
   readonly failures: unknown[] = [];
+  /** By region, with `hasStoreFiles`. */
+  readonly stores: Record<string, SimulatedStore> = {};
   /** What the account's regions go through; here a region takes part once `changes` says so. */
   changes: RegionChanges;
   /** Is told of each region that opens from now on. */
@@ -304,6 +309,8 @@ export class RegionDeployment {
     const { operationTimeoutMs, rangeBytesMax } = this.#options;
     const network = this.network.forRegion(machine);
     const own = { log, directory: reachedFrom(machine, this.directory) };
+    if (this.#options.hasStoreFiles) this.stores[name] ??= new SimulatedStore(this.random.split(name));
+    const files = this.stores[name] && (await this.stores[name].open(machine));
     const opening = openRegion({
       settings: this.#options.settings,
       ...(this.#options.interpose?.(own, name, machine) ?? own),
@@ -315,7 +322,7 @@ export class RegionDeployment {
           return network.listen(address, accept);
         },
       },
-      store: createMemoryStore({ state: store, runtime: machine }),
+      store: files ?? createMemoryStore({ state: store, runtime: machine }),
       region: name,
       runner: impatientRunner(machine, this.#options),
       listenAddresses: addressesOf(name),

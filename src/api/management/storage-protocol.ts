@@ -43,6 +43,8 @@ export interface StorageStatus {
   readonly fullRanges: readonly string[];
   /** The ranges that are not served, because they lack a part of a transaction. */
   readonly incompleteRanges: readonly string[];
+  /** The ranges whose files are damaged beyond repair. A node of cluster version 3 reports none. */
+  readonly damagedRanges?: readonly string[];
   /** Whether entries are kept until a running backup has copied them. */
   readonly hasBackup: boolean;
   readonly isDiskFull: boolean;

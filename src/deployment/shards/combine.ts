@@ -103,6 +103,7 @@ function addStorage(a: StorageStatus, b: StorageStatus): StorageStatus {
     logHolders: [...new Map(holders.map((one) => [one.kind + one.name, one])).values()],
     fullRanges: [...a.fullRanges, ...b.fullRanges],
     incompleteRanges: [...a.incompleteRanges, ...b.incompleteRanges],
+    damagedRanges: [...(a.damagedRanges ?? []), ...(b.damagedRanges ?? [])],
     hasBackup: a.hasBackup || b.hasBackup,
     isDiskFull: a.isDiskFull || b.isDiskFull,
     seeding: either(a.seeding, b.seeding, addFields),

@@ -22,4 +22,5 @@ export async function openPartitions(
   const numbers = records.flatMap((record) => record.partitions.map(({ number }) => number));
   await host.lifecycle.forgetOthers(new Set(numbers), () => true);
   for (const record of records) await partitions.openAll(record, () => containers.policiesNow(record));
+  await host.repairs.releaseSetAside();
 }

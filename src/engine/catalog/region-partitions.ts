@@ -12,13 +12,14 @@ import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type {
-  Partition,
-  PartitionHost,
-  PartitionReader,
-  PartitionRules,
-  PartitionWriter,
-  SplitChild,
+import {
+  DamagedRangeError,
+  type Partition,
+  type PartitionHost,
+  type PartitionReader,
+  type PartitionRules,
+  type PartitionWriter,
+  type SplitChild,
 } from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
@@ -60,11 +61,14 @@ export class RegionPartitions {
    * The open partition, or a promise of it.
    * @throws DatabaseError `OwnerNotFound` if the container was deleted, and `PartitionKeyRangeGone` if the
    * partition was split after the request looked it up. Throws a redirect if the partition is in another
-   * shard, or sealed for a move.
+   * shard, or sealed for a move. `ServiceUnavailable` while a long repair of it runs, or if it cannot serve.
    */
   get(container: ContainerRecord, record: PartitionRecord, indexer: Indexer): Partition | Promise<Partition> {
     if (isSealed(this.#directory.state, record.number)) throw redirectTo(this.#shard);
-    return this.#obtain(container, record, indexer);
+    const known = this.#host.get(record.number);
+    if (known !== undefined && !known.isSuspended) return known;
+    const opening = this.#open(container, record, indexer);
+    return known?.damage === undefined ? opening : this.#host.repairs.briefly(opening, known.damage);
   }
 
   #obtain(
@@ -72,11 +76,13 @@ export class RegionPartitions {
     record: PartitionRecord,
     indexer: Indexer,
   ): Partition | Promise<Partition> {
-    return this.#host.get(record.number) ?? this.#open(container, record, indexer);
+    const known = this.#host.get(record.number);
+    return known !== undefined && !known.isSuspended ? known : this.#open(container, record, indexer);
   }
 
   /** @throws DatabaseError as `get`, if the partition is no longer open. */
   requireOpen(container: ContainerRecord, record: PartitionRecord, partition: PartitionReader): void {
+    if (partition.isSuspended) throw partition.damage;
     if (this.#host.get(record.number) !== partition) throw this.#absent(container);
   }
 
@@ -92,7 +98,7 @@ export class RegionPartitions {
     const opening = this.#opening.get(number);
     if (opening !== undefined) return opening;
     const isHere = (one: PartitionNumber) => this.#host.get(one) !== undefined || this.#opening.has(one);
-    const parent = record.ancestors?.findLast(isHere);
+    const parent = isHere(number) ? undefined : record.ancestors?.findLast(isHere);
     if (parent !== undefined) return this.#succeed(now, { parent, number }, indexer);
     return this.#note(
       number,
@@ -179,7 +185,7 @@ export class RegionPartitions {
 
   /**
    * Opens this shard's partitions of a container, and applies its current policies to them. Returns without
-   * an error if the container is deleted meanwhile.
+   * an error if the container is deleted meanwhile, and passes over a partition that is beyond repair.
    */
   async openAll(container: ContainerRecord, policiesNow: () => PartitionPolicies): Promise<void> {
     const now = this.#now(container);
@@ -198,7 +204,7 @@ export class RegionPartitions {
         await this.#host.lifecycle.setDefaultTtl(partition, defaultTtl, ttlPath);
         await partition.modelKeys.declare(this.#now(container)?.definition.model?.uniqueKeys);
       } catch (error) {
-        if (isWanted() === true) throw error;
+        if (isWanted() === true && !(error instanceof DamagedRangeError)) throw error;
       }
     }
   }
@@ -258,6 +264,7 @@ function rulesOf(
   const keepsHistory = historyMinutes(definition) > 0;
   return {
     ...expiryOf(container),
+    name: `range ${record.id} of ${directory.state.databases[container.databaseRid]?.id}/${definition.id}`,
     uniqueKeys: uniqueKeysOf(definition),
     modelKeys: definition.model?.uniqueKeys,
     keepsHistory,

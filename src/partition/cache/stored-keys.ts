@@ -1,6 +1,6 @@
 import { BloomFilter } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Store, StoreFailedError } from '../../store/index.ts';
+import { DamagedRangeError, type Store, StoreFailedError } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd } from '../codec/store-key.ts';
 
@@ -71,7 +71,7 @@ export class StoredKeys {
     this.#filter = new BloomFilter(KEYS_MIN + count);
     this.#fill(this.#filter).catch((error: unknown) => {
       // The next read or write meets the store's failure too. The filter stays incomplete.
-      if (!(error instanceof StoreFailedError)) throw error;
+      if (!(error instanceof StoreFailedError || error instanceof DamagedRangeError)) throw error;
     });
   }
 

@@ -131,6 +131,7 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
     for (let from = 0; from < keys.length; from += BATCH_ITEMS)
       await updateBatch(extension, keys.slice(from, from + BATCH_ITEMS), window);
     window.clear();
+    partition.demandOpen();
     await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
   await dropDeleted(extension);

@@ -6,9 +6,10 @@ import {
   type BlobStore,
   type Lsn,
   type PartitionNumber,
+  readBlocks,
   verifyBlocks,
 } from '../../log/index.ts';
-import { BLOCKING_COMPRESSION, type Compression } from '../../runtime/index.ts';
+import { BLOCKING_COMPRESSION, type Compression, releaseSetAside, setAside } from '../../runtime/index.ts';
 import { Checkpoint } from './checkpoint-file.ts';
 
 /**
@@ -47,6 +48,9 @@ export function renamedCheckpoint(name: string, changes: Partial<CheckpointName>
 /** Receives the bytes of items that a partition has loaded from a checkpoint so far. */
 export type LoadListener = (partition: PartitionNumber, itemBytes: number) => void;
 
+/** Learns of a damaged checkpoint, and of the name under which it was set aside. */
+export type DamageListener = (damage: BlobDamagedError, keptAs: readonly string[]) => void;
+
 /** The finished checkpoints and seeds of one node. */
 export class CheckpointCatalog {
   readonly blobs: BlobStore;
@@ -55,14 +59,19 @@ export class CheckpointCatalog {
   /** Seeds are installed one at a time, because the children of a split share their parent's. */
   readonly installations = new SerialQueue();
   readonly #publications = new SerialQueue();
-  readonly #onDamage: (damage: BlobDamagedError) => void;
+  readonly #onDamage: DamageListener | undefined;
+  /** The partitions that have blobs which were set aside. */
+  readonly #withSetAside = new Set<PartitionNumber>();
+  /** Those of them that have a verified replacement. */
+  readonly #released = new Set<PartitionNumber>();
   readonly #byPartition = new Map<PartitionNumber, Checkpoint[]>();
   /** Obsolete blobs whose deletion failed. */
   readonly #leftovers = new Set<string>();
 
+  /** Without `onDamage`, the blobs belong to another node, and a damaged one is only passed over. */
   constructor(
     blobs: BlobStore,
-    onDamage: (damage: BlobDamagedError) => void,
+    onDamage: DamageListener | undefined,
     compression: Compression = BLOCKING_COMPRESSION,
     onLoading?: LoadListener,
   ) {
@@ -78,7 +87,8 @@ export class CheckpointCatalog {
     for (const name of names) {
       const stage = parseCheckpointName(name)?.stage;
       const isOrphan = stage === 'carry' && !names.includes(renamedCheckpoint(name, { stage: 'seed' }));
-      if (stage === 'writing') await this.abandon(name);
+      if (name.endsWith('.damaged')) this.#withSetAside.add(ownerOf(name));
+      else if (stage === 'writing') await this.abandon(name);
       else if (isOrphan) await this.blobs.remove(name);
       else if (stage === 'checkpoint' || stage === 'seed') await this.#add(name);
     }
@@ -92,9 +102,27 @@ export class CheckpointCatalog {
       this.#byPartition.set(ownerOf(name), all);
     } catch (error) {
       if (!(error instanceof BlobDamagedError)) throw error;
-      this.#onDamage(error);
-      await this.blobs.remove(name);
+      await this.#setAside(name, error);
     }
+  }
+
+  async #setAside(name: string, damage: BlobDamagedError): Promise<void> {
+    if (this.#onDamage === undefined) return;
+    let keptAs: string[] = [];
+    try {
+      this.#withSetAside.add(ownerOf(name));
+      this.#released.delete(ownerOf(name));
+      keptAs = await setAside(this.blobs, [name]);
+    } finally {
+      this.#onDamage(damage, keptAs);
+    }
+  }
+
+  /** Bounds what was set aside of a partition. Call it once its log begins at a verified checkpoint. */
+  async releaseSetAside(partition: PartitionNumber): Promise<void> {
+    if (!this.#withSetAside.has(partition) || this.#released.has(partition)) return;
+    this.#released.add(partition);
+    await releaseSetAside(this.blobs, (name) => this.#released.has(ownerOf(name)));
   }
 
   partitions(): PartitionNumber[] {
@@ -124,6 +152,8 @@ export class CheckpointCatalog {
   async removeAll(partition: PartitionNumber): Promise<void> {
     await this.#publications.take(async () => undefined);
     for (const checkpoint of this.#byPartition.get(partition) ?? []) await this.remove(checkpoint);
+    if (this.#withSetAside.delete(partition))
+      await releaseSetAside(this.blobs, (name) => ownerOf(name) === partition, 'none');
   }
 
   async remove({ name }: Checkpoint): Promise<void> {
@@ -162,12 +192,13 @@ export class CheckpointCatalog {
     });
   }
 
-  /** Reports and deletes a checkpoint that could not be read; rethrows any other error. */
+  /** Sets aside and reports a checkpoint that could not be read; rethrows any other error. */
   async discard(checkpoint: Checkpoint, error: unknown): Promise<void> {
     if (!(error instanceof BlobDamagedError)) throw error;
     // A checkpoint that was deleted under its reader is not damaged.
-    if (this.#byPartition.get(ownerOf(checkpoint.name))?.includes(checkpoint)) this.#onDamage(error);
-    await this.remove(checkpoint);
+    if (!this.#byPartition.get(ownerOf(checkpoint.name))?.includes(checkpoint)) return;
+    this.#forget(checkpoint.name);
+    await this.#setAside(checkpoint.name, error);
   }
 
   /** Reads the whole checkpoint. A damaged one is discarded, and the result is false. */
@@ -175,6 +206,19 @@ export class CheckpointCatalog {
     const { damage } = await verifyBlocks(this.blobs, checkpoint.name, checkpoint.sizeBytes);
     if (damage !== undefined) await this.discard(checkpoint, damage);
     return damage === undefined;
+  }
+
+  /** Verifies every checkpoint once. After each block it awaits `pace`, and ends on false. */
+  async scrub(pace: (bytes: number) => Promise<boolean>): Promise<void> {
+    for (const checkpoint of this.partitions().flatMap((partition) => this.of(partition))) {
+      try {
+        for await (const { length } of readBlocks(this.blobs, checkpoint.name, checkpoint.sizeBytes))
+          if (!(await pace(length))) return;
+      } catch (error) {
+        if (!(await pace(0))) return;
+        await this.discard(checkpoint, error);
+      }
+    }
   }
 
   #forget(name: string): boolean {

@@ -3,7 +3,6 @@
  * be missing, outdated or half written after a crash. A *checkpoint* is a copy of them at one LSN, and a
  * *seed* is a checkpoint from another region that is waiting to replace the log.
  */
-import { LogDamagedError } from '../../log/index.ts';
 import { indexedLsn } from '../changes/change-index.ts';
 import { decodePosition, type Position, START } from '../codec/record.ts';
 import { positionKey } from '../codec/store-key.ts';
@@ -13,11 +12,12 @@ import type { Checkpoint } from './checkpoint-file.ts';
 import { installSeed } from './install-seed.ts';
 import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
 import type { PartitionHistory } from './partition-history.ts';
+import { ViewsLostError } from './rebuild-sources.ts';
 
 /**
  * Before a partition opens, brings its views to a position from which its log can be replayed. Installs a
  * seed if there is one, and replaces missing or unusable views by the newest intact checkpoint.
- * @throws LogDamagedError when the log is trimmed and no intact checkpoint is left.
+ * @throws ViewsLostError when the log is trimmed and no intact checkpoint is left.
  */
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
   const { log, catalog } = history;
@@ -27,7 +27,7 @@ export async function recoverViews(history: PartitionHistory, target: LoadTarget
   if (lsn > log.tail()) await clearViews(target.store, target.number);
   const isUsable = lsn > 0 && lsn <= log.tail() && indexedLsn(target.store, target.number) >= log.head() - 1;
   if (!isUsable && !(await loadNewest(history, target)) && log.head() > 1) {
-    throw new LogDamagedError(
+    throw new ViewsLostError(
       `partition ${target.number}: the log starts at ${log.head()}, and neither the store nor an intact ` +
         'checkpoint reaches that far',
     );
@@ -48,12 +48,15 @@ async function loadNewest(history: PartitionHistory, target: LoadTarget): Promis
   }
 }
 
-/** Discards a damaged checkpoint, and then leaves the views empty. */
+/** Sets a damaged checkpoint aside. Views that were empty stay empty then, and others stay as they are. */
 async function loadIfIntact(
   checkpoint: Checkpoint,
   { catalog }: PartitionHistory,
   target: LoadTarget,
 ): Promise<boolean> {
+  // Outdated views may still be the last copy of some items.
+  const { lsn } = storedPosition(target);
+  if (lsn > 0 && (await catalog?.verify(checkpoint)) === false) return false;
   try {
     await loadCheckpoint(checkpoint, target, catalog?.onLoading);
     return true;

@@ -5,7 +5,14 @@ import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
 import type { DirtyItem } from '../cache/dirty-item.ts';
 import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
-import { checkpointKey, heardKey, horizonKey, manifestKey, positionKey } from '../codec/store-key.ts';
+import {
+  checkpointKey,
+  heardKey,
+  horizonKey,
+  manifestKey,
+  partitionBounds,
+  positionKey,
+} from '../codec/store-key.ts';
 import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
 import { listChanged } from '../indexing/graph-directory.ts';
 import { convertSome, indexerOf, indexersByNumber } from '../indexing/index-conversion.ts';
@@ -49,7 +56,7 @@ export function takeBatch(partition: FlushablePartition): FlushBatch {
 export class BatchWriter {
   readonly #store: Store;
   /** Empty between index runs. */
-  readonly #postings = new PostingGatherer();
+  #postings = new PostingGatherer();
 
   constructor(store: Store) {
     this.#store = store;
@@ -95,6 +102,13 @@ export class BatchWriter {
     const { heard } = partition.stored.horizon;
     if (heard !== undefined) batch.set(heardKey(number), encodeHorizon(heard));
     batch.set(positionKey(number), encodePosition(position));
+  }
+
+  /** Takes back what `write` has added for a partition, also if it has failed. */
+  retract({ number }: FlushablePartition, batch: StoreBatch): void {
+    const { from, to } = partitionBounds(number);
+    batch.retract(from, to);
+    this.#postings = new PostingGatherer();
   }
 
   async #convert(

@@ -51,6 +51,8 @@ export interface FlusherOptions {
   readonly batchItems: number;
   readonly compactor: IndexCompactor;
   readonly collector: Pick<GarbageCollector, 'collectDirty'>;
+  /** Suspends the partition if the error is damage to its views, and throws any other error. */
+  readonly onError: (partition: FlushablePartition, error: unknown) => void;
   /** Called when the store fails. The flusher then stops. */
   readonly onFailed: (reason: unknown) => void;
 }
@@ -102,6 +104,7 @@ export class Flusher {
 
   /** Records that an item of `partition` has changed, and schedules a flush. */
   markDirty(partition: FlushablePartition, bytes: number, kind: DirtyKind): void {
+    if (partition.damage !== undefined) return;
     const backlog = this.#backlogOf(partition);
     // An item that is written repeatedly counts once, because only its last state will reach the store.
     if (kind !== 'waiting') {
@@ -130,12 +133,14 @@ export class Flusher {
    * position.
    */
   markBehind(partition: FlushablePartition): void {
+    if (partition.damage !== undefined) return;
     this.#backlogOf(partition);
     this.#schedule();
   }
 
   /** Records that the index of `partition` must be converted to its current policy. */
   markConverting(partition: FlushablePartition): void {
+    if (partition.damage !== undefined) return;
     this.#converting.add(partition);
     this.#schedule();
   }
@@ -267,8 +272,9 @@ export class Flusher {
   async #runBatch(turn: () => Promise<void>): Promise<void> {
     // Yield first: `#start` may run in the middle of a write, when position and items do not match.
     await turn();
+    const { collector, onError } = this.#options;
     for (const partition of [...this.#waiting.keys()])
-      await this.#options.collector.collectDirty(partition, turn);
+      await collector.collectDirty(partition, turn).catch((error: unknown) => onError(partition, error));
     const unfinished = () => unfinishedIn([...this.#waiting.keys(), ...this.#converting]);
     for (let wait = unfinished(); wait !== undefined; wait = unfinished()) await wait;
     if (this.#isStopped) return;
@@ -288,8 +294,9 @@ export class Flusher {
       const { partition, position } = feed;
       // A position must be durable in the log before the store may claim it.
       if (!(await isSettled(partition, position))) continue;
-      await this.#writer.write(feed, batch, turn);
-      done.push(feed);
+      await this.#writer.write(feed, batch, turn).catch((error: unknown) => onError(partition, error));
+      if (partition.damage === undefined) done.push(feed);
+      else this.#writer.retract(partition, batch);
     }
     if (this.#isStopped) {
       await batch.abandon();

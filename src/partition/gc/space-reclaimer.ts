@@ -61,7 +61,7 @@ export class SpaceReclaimer {
     const { host, space, onShrunk } = this.#options;
     const due: [FlushablePartition, Size][] = [];
     this.#quietRounds += 1;
-    for (const partition of [...host.numbers()].flatMap((number) => host.get(number) ?? [])) {
+    for (const partition of host.undamaged()) {
       const size = this.#sizes.get(partition) ?? this.#measure(files, partition);
       const { itemBytes } = partition.applied;
       if (itemBytes < size.last) this.#quietRounds = 0;

@@ -60,12 +60,16 @@ export interface PartitionHostOptions
   readonly inheritedOrigins?: () => readonly Origin[] | undefined;
   /** See PartitionOptions. */
   readonly onLoss?: OnLoss | undefined;
+  /** Called when an open partition is suspended for a repair, and when it serves again. */
+  readonly onSuspension?: (partition: PartitionNumber) => void;
   /** Called when the store or an append fails. The node must then be reopened. */
   readonly onFailed: (reason: unknown) => void;
 }
 
 /** The container's policies for a partition, and the partition's split ancestry. */
 export interface PartitionRules {
+  /** How messages call the partition, such as `range 0 of shop/orders`. */
+  readonly name?: string;
   /** In seconds. With -1, only items that have their own time to live expire. */
   readonly defaultTtl?: number | undefined;
   /** The property from which the time to live counts, in place of the last write. */

@@ -21,9 +21,19 @@ export class OpenPartitions {
     return [...this.#partitions.values()];
   }
 
+  /** Those whose views background jobs may change. */
+  undamaged(): Partition[] {
+    return this.all().filter(({ damage }) => damage === undefined);
+  }
+
   add(partition: Partition, parent?: PartitionNumber): void {
     this.#partitions.set(partition.number, partition);
     for (const listener of this.openedListeners) listener(partition.number, parent);
+  }
+
+  /** Replaces a suspended partition by its repaired instance. That has the same log, so no listener runs. */
+  replace(partition: Partition): void {
+    this.#partitions.set(partition.number, partition);
   }
 
   /** `end` runs before the listeners do, also for a partition that was not open. */

@@ -22,6 +22,7 @@ import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 import { OpenPartitions } from './open-partitions.ts';
 import { PartitionLifecycle } from './partition-lifecycle.ts';
+import type { Repairs } from './repairs.ts';
 import {
   awaitRoom,
   backpressureOf,
@@ -34,12 +35,16 @@ export class PartitionHost implements PartitionTable {
   readonly versions: EarlierVersions;
   readonly parts: ShardParts;
   readonly lifecycle: PartitionLifecycle;
+  readonly repairs: Repairs;
   readonly #shared: SharedResources;
   readonly #open = new OpenPartitions();
   readonly #removeLogListener: () => void;
 
   constructor(options: PartitionHostOptions) {
-    this.#shared = createSharedResources(options);
+    this.#shared = createSharedResources(options, (partition, cause) =>
+      this.lifecycle.suspend(partition, cause),
+    );
+    this.repairs = this.#shared.repairs;
     this.versions = this.#shared.versions;
     this.parts = this.#shared.parts;
     this.lifecycle = new PartitionLifecycle(this.#shared, this.#open);
@@ -70,6 +75,11 @@ export class PartitionHost implements PartitionTable {
 
   numbers(): Iterable<PartitionNumber> {
     return this.#open.numbers();
+  }
+
+  /** The open partitions whose views are not known to be damaged. */
+  undamaged(): Partition[] {
+    return this.#open.undamaged();
   }
 
   /** Whether the store has items of the partition in the range. Recently deleted items may count too. */
@@ -128,12 +138,12 @@ export class PartitionHost implements PartitionTable {
     isOurs: (origin: Origin, partition: PartitionNumber) => boolean,
     members: () => readonly Origin[],
   ): Promise<void> {
-    for (const partition of this.#open.all()) this.#shared.compactor.check(partition);
-    return this.#shared.collector.collect(this.#open.all(), { stableIn, isOurs, members });
+    for (const partition of this.#open.undamaged()) this.#shared.compactor.check(partition);
+    return this.#shared.collector.collect(this.#open.undamaged(), { stableIn, isOurs, members });
   }
 
   endDue(mayEnd: () => boolean): Promise<void> {
-    return this.#shared.collector.endDue(this.#open.all(), mayEnd);
+    return this.#shared.collector.endDue(this.#open.undamaged(), mayEnd);
   }
 
   /** Resolves when the store has everything that was acknowledged before the call. */

@@ -1,6 +1,6 @@
 /**
- * Opens, splits, retires and drops the partitions of a host. It owns those that are not open yet, or no
- * longer.
+ * Opens, suspends, splits, retires and drops the partitions of a host. It owns those that are not open yet,
+ * or no longer.
  */
 import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
@@ -8,11 +8,14 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Indexer } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
+import { DamagedRangeError, StoreFailedError } from '../../store/index.ts';
+import { ViewsLostError } from '../checkpoint/rebuild-sources.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import type { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { followTtl } from '../ttl/follow-ttl.ts';
 import { rollBackAll } from '../write/rollback.ts';
-import { catchUp, type Growing, throughOutages } from './growing.ts';
+import { catchUp, type Growing, type HistoryWork, throughOutages } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import type { OpenPartitions } from './open-partitions.ts';
 import { BACKGROUND_SHARE, loadPartition, type SharedResources } from './shared-resources.ts';
@@ -22,6 +25,8 @@ import { clearViews, storedPartitions } from './stored-partitions.ts';
 const GROWING_CHUNK_BYTES = 32 << 10;
 /** Longer than any operation that may still read from a partition that was split or moved. */
 export const RETIRED_VIEWS_MS = 10_000;
+/** A store that damages a partition's new views this often in a row has failed as a whole. */
+const REPAIRS_MAX = 3;
 
 export class PartitionLifecycle {
   readonly #options: PartitionHostOptions;
@@ -31,17 +36,23 @@ export class PartitionLifecycle {
   readonly #growing = new Map<PartitionNumber, Promise<Growing>>();
   /** Cancels the timers that will delete the views of split or moved partitions. */
   readonly #retiring = new Set<Cancel>();
+  /** The partitions that have views in memory, and have not ended: open ones, and those that catch up. */
+  readonly #loaded = new Map<PartitionNumber, Partition>();
+  readonly #stopWatching: Cancel | undefined;
   #isStopped = false;
 
   constructor(shared: SharedResources, open: OpenPartitions) {
     this.#options = shared.options;
     this.#shared = shared;
     this.#open = open;
+    this.#stopWatching = shared.options.store.files?.onDamage(() => this.#followDamage());
   }
 
   /**
-   * Opens a partition and catches it up with its log. `origin` is the id under which this region writes.
-   * @throws LogDamagedError when the log no longer has what the store lacks.
+   * Opens a partition and catches it up with its log. `origin` is the id under which this region writes. It
+   * replaces a suspended one, and repairs damaged views.
+   * @throws DamagedRangeError if the partition cannot serve at all. LogDamagedError if its log is damaged, or
+   * if the region has peers and cannot tell them which writes it has.
    */
   async open(
     number: PartitionNumber,
@@ -49,19 +60,99 @@ export class PartitionLifecycle {
     indexer: Indexer,
     rules: PartitionRules = {},
   ): Promise<Partition> {
-    assert(this.#open.get(number) === undefined, 'a partition is opened once');
-    const growing = await (this.#growing.get(number) ??
-      loadPartition(this.#shared, { number, origin, indexer, rules }));
-    const { partition, log, round } = growing;
-    await round;
+    const { repairs } = this.#shared;
+    const suspended = this.#open.get(number);
+    assert(suspended?.isSuspended !== false, 'a partition is opened once');
+    const known = repairs.failureOf(number);
+    if (known !== undefined) throw known;
+    const isAlone = rules.isOnlyRegion?.() === true;
+    try {
+      const partition = await this.#catchUpRepaired({ number, origin, indexer, rules });
+      if (this.#isStopped && suspended !== undefined) throw suspended.damage;
+      this.#enter(partition);
+      if (partition.damage !== undefined && !isAlone) this.suspend(partition, undefined);
+      if (partition.isSuspended) throw partition.damage;
+      await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
+      return partition;
+    } catch (error) {
+      const failure = repairs.failureOf(number);
+      if (failure === undefined && !(error instanceof ViewsLostError)) throw error;
+      repairs.noteOpened(number);
+      const reason = String(Object(error).message);
+      if (isAlone || this.#open.get(number) !== undefined) throw repairs.giveUp(number, reason);
+      throw error instanceof ViewsLostError ? error : new ViewsLostError(failure?.message, { cause: error });
+    }
+  }
+
+  /** Begins again whenever the partition's views turn out to be damaged. */
+  async #catchUpRepaired(wanted: Parameters<typeof loadPartition>[1]): Promise<Partition> {
+    const { number, rules } = wanted;
+    const { repairs, flusher, dependencies } = this.#shared;
+    // A repair leaves most of the event loop and of the flush backlog to the partitions that serve.
+    const isRepair = this.#open.get(number) !== undefined;
+    const pause = async () => {
+      if (isRepair) await dependencies.turn();
+      await flusher.backpressure(isRepair ? BACKGROUND_SHARE : undefined);
+    };
+    for (let attempt = 0; ; attempt++) {
+      try {
+        const growing = await (this.#growing.get(number) ?? this.#load(wanted));
+        const { partition, log, round } = growing;
+        await round;
+        this.#growing.delete(number);
+        log.settle();
+        await catchUp(growing, pause, isRepair ? GROWING_CHUNK_BYTES : undefined);
+        await partition.modelKeys.declare(rules.modelKeys);
+        while (partition.rollback.isDue) await partition.rollback.run();
+        if (partition.isSuspended) throw partition.damage;
+        return partition;
+      } catch (error) {
+        if (!(error instanceof DamagedRangeError) || this.#isStopped) throw error;
+        const loaded = this.#loaded.get(number);
+        if (loaded !== undefined) this.suspend(loaded, error);
+        this.#growing.delete(number);
+        if (repairs.failureOf(number) !== undefined) throw error;
+        if (attempt === REPAIRS_MAX) throw new StoreFailedError(error.message, { cause: error });
+      }
+    }
+  }
+
+  async #load(wanted: Parameters<typeof loadPartition>[1], run?: HistoryWork): Promise<Growing> {
+    const growing = await loadPartition(this.#shared, wanted, run);
+    const { partition } = growing;
+    this.#loaded.set(partition.number, partition);
+    if (this.#isStopped) partition.end(stopping());
+    this.#suspendIfDamaged(partition);
+    return growing;
+  }
+
+  #followDamage(): void {
+    for (const partition of this.#loaded.values()) this.#suspendIfDamaged(partition);
+    this.#shared.repairs.clearLeftovers().catch(this.#failUnlessStopped);
+  }
+
+  #suspendIfDamaged(partition: Partition): void {
+    if (partition.damage === undefined && this.#shared.repairs.damageOf(partition.number) !== undefined)
+      this.suspend(partition, undefined);
+  }
+
+  /** Takes a partition out of service until it is opened or grown again; see repairs.ts. */
+  suspend(reader: PartitionReader, cause: unknown): void {
+    const { number } = reader;
+    const { repairs, flusher } = this.#shared;
+    const partition = reader as Partition;
+    if (partition.isSuspended) return;
+    partition.damage ??= repairs.refusalOf(number, cause);
+    // One that was split, dropped or stopped is not opened again.
+    if (partition.isEnded) return;
+    this.#loaded.delete(number);
     this.#growing.delete(number);
-    log.settle();
-    await catchUp(growing, async () => this.#shared.flusher.backpressure());
-    await partition.modelKeys.declare(rules.modelKeys);
-    while (partition.rollback.isDue) await partition.rollback.run();
-    this.#enter(partition);
-    await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
-    return partition;
+    partition.end(partition.damage);
+    flusher.forget(partition);
+    const writing = Promise.all([partition.history.log.appended(), partition.expiry.building]);
+    const quiet = writing.then(() => this.#release(partition));
+    repairs.noteSuspended(number, quiet);
+    if (this.#open.get(number) === partition) this.#options.onSuspension?.(number);
   }
 
   /**
@@ -71,7 +162,12 @@ export class PartitionLifecycle {
   #enter(partition: Partition, parent?: PartitionNumber): void {
     this.#shared.versions.enter(partition, this.#open.get(parent ?? 0));
     this.#shared.parts.enter(partition);
-    this.#open.add(partition, parent);
+    this.#shared.repairs.noteOpened(partition.number);
+    if (this.#open.get(partition.number) === undefined) this.#open.add(partition, parent);
+    else {
+      this.#open.replace(partition);
+      this.#options.onSuspension?.(partition.number);
+    }
     if (needsConversion(partition)) this.#shared.flusher.markConverting(partition);
     // Even an empty child must store its position, or it would replay its whole log at each start.
     if (parent !== undefined) this.#shared.flusher.markBehind(partition);
@@ -87,10 +183,13 @@ export class PartitionLifecycle {
     let growing = this.#growing.get(number);
     if (growing === undefined) {
       const run = throughOutages(this.#options.runtime, () => this.#isStopped);
-      growing = loadPartition(this.#shared, child, run);
+      growing = this.#load(child, run);
       this.#growing.set(number, growing);
     }
-    const grown = await growing;
+    const grown = await growing.catch((error: unknown) => {
+      if (error instanceof DamagedRangeError) this.#growing.delete(number);
+      throw error;
+    });
     const { partition } = grown;
     this.setIndexer(partition, indexer);
     partition.items.keepsHistory = rules.keepsHistory ?? false;
@@ -106,6 +205,7 @@ export class PartitionLifecycle {
       // The child was dropped with its container, and so were the logs.
       if (!partition.isEnded) throw error;
     }
+    if (partition.damage !== undefined) throw partition.damage;
     return partition;
   }
 
@@ -125,6 +225,8 @@ export class PartitionLifecycle {
     const ready: Partition[] = [];
     for (const { number } of children) {
       const growing = await this.#growing.get(number);
+      if (growing === undefined && this.#shared.repairs.quiet(number) !== undefined)
+        throw this.#shared.repairs.refusalOf(number, undefined);
       assert(growing !== undefined, 'the children of a split have been built');
       growing.log.settle();
       await catchUp(growing, async () => undefined);
@@ -132,6 +234,7 @@ export class PartitionLifecycle {
     }
     while (ready.some(({ rollback }) => rollback.isDue)) await rollBackAll(() => ready);
     if (this.#isStopped || this.#open.get(parent) !== before) return;
+    for (const { damage } of ready) if (damage !== undefined) throw damage;
     for (const partition of ready) {
       this.#growing.delete(partition.number);
       this.#enter(partition, parent);
@@ -167,10 +270,16 @@ export class PartitionLifecycle {
     const cancel = this.#options.runtime.after(RETIRED_VIEWS_MS, () => {
       this.#retiring.delete(cancel);
       this.#release(partition)
-        .then(() => clearViews(this.#options.store, partition.number))
+        .then(() => this.#clearViews(partition.number))
         .catch(this.#failUnlessStopped);
     });
     this.#retiring.add(cancel);
+  }
+
+  async #clearViews(number: PartitionNumber): Promise<void> {
+    await this.#shared.repairs.quiet(number);
+    await clearViews(this.#options.store, number);
+    this.#shared.repairs.forget(number);
   }
 
   /** For work that a stop does not await: the store may close under it, and the next start finishes it. */
@@ -197,6 +306,7 @@ export class PartitionLifecycle {
     const { log, store, checkpoints } = this.#options;
     for (const number of new Set([...log.partitions(), ...(checkpoints?.partitions() ?? [])]))
       if (!isKept(number)) await this.#dropLog(number);
+    this.#shared.repairs.expect(serving);
     for (const number of await storedPartitions(store))
       if (!serving.has(number)) await clearViews(store, number);
   }
@@ -215,12 +325,13 @@ export class PartitionLifecycle {
     for (const partition of open) await this.#release(partition);
     // The logs go first: on a full disk, that makes the room in which the store can delete.
     for (const number of numbers) await this.#dropLog(number);
-    for (const number of numbers) await clearViews(this.#options.store, number);
+    for (const number of numbers) await this.#clearViews(number);
   }
 
   #leave(partition: Partition, reason: DatabaseError): void {
     const { number } = partition;
     this.#growing.delete(number);
+    this.#loaded.delete(number);
     this.#open.remove(number, () => {
       partition.end(reason);
       this.#shared.flusher.forget(partition);
@@ -246,17 +357,25 @@ export class PartitionLifecycle {
    */
   setDefaultTtl(partition: Partition, defaultTtl: number | undefined, ttlPath?: string): Promise<void> {
     const build = { partition, store: this.#options.store, batchEnd: () => this.#shared.flusher.batchEnd() };
-    return followTtl(build, { defaultTtl, ttlPath }, this.#failUnlessStopped);
+    return followTtl(build, { defaultTtl, ttlPath }, (error) => {
+      if (error instanceof DamagedRangeError) this.suspend(partition, error);
+      else this.#failUnlessStopped(error);
+    });
   }
 
   /** Ends every partition, for a host that stops. */
   stop(): void {
-    const reason = new DatabaseError('ServiceUnavailable', 'The region is stopping.');
+    const reason = stopping();
     this.#isStopped = true;
+    this.#stopWatching?.();
     for (const cancel of this.#retiring) cancel();
-    for (const partition of this.#open.all()) partition.end(reason);
+    for (const partition of new Set([...this.#open.all(), ...this.#loaded.values()])) partition.end(reason);
     for (const growing of this.#growing.values()) {
       growing.then(({ partition }) => partition.end(reason)).catch(() => undefined);
     }
   }
+}
+
+function stopping(): DatabaseError {
+  return new DatabaseError('ServiceUnavailable', 'The region is stopping.');
 }

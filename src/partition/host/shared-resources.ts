@@ -2,6 +2,7 @@
 import { WeightedCache } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
+import { DamagedRangeError } from '../../store/index.ts';
 import { ItemCache } from '../cache/item-cache.ts';
 import { PartitionHistory } from '../checkpoint/partition-history.ts';
 import { recoverViews } from '../checkpoint/recover-views.ts';
@@ -10,6 +11,7 @@ import { GarbageCollector } from '../gc/garbage-collector.ts';
 import { IndexCompactor } from '../indexing/index-compactor.ts';
 import { VectorMemory } from '../indexing/vector-memory.ts';
 import { Partition } from '../partition.ts';
+import type { PartitionReader } from '../partition-reader.ts';
 import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
 import { hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
@@ -17,6 +19,7 @@ import { ShardParts } from '../two-phase/shard-parts.ts';
 import { PartitionLog } from '../write/partition-log.ts';
 import { type Growing, once } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
+import { Repairs } from './repairs.ts';
 
 /** The share of the flush backlog that background work may use; the rest is kept for client writes. */
 export const BACKGROUND_SHARE = 0.25;
@@ -37,20 +40,30 @@ export interface SharedResources {
   readonly collector: GarbageCollector;
   readonly compactor: IndexCompactor;
   readonly flusher: Flusher;
+  readonly repairs: Repairs;
+  readonly suspend: Suspend;
 }
 
-export function createSharedResources(options: PartitionHostOptions): SharedResources {
+/** Takes a partition out of service until it is opened again; see repairs.ts. */
+type Suspend = (partition: PartitionReader, cause: unknown) => void;
+
+export function createSharedResources(options: PartitionHostOptions, suspend: Suspend): SharedResources {
   const { runtime, cacheBytesMax, batchItems = BATCH_ITEMS } = options;
   const scheduler = new CooperativeScheduler(runtime);
   const turn = scheduler.begin();
   const backpressure = (): Promise<void> | undefined => flusher.backpressure(BACKGROUND_SHARE);
   const collector = new GarbageCollector({ ...options, turn, backpressure });
+  const onError = (partition: PartitionReader, error: unknown): void => {
+    if (!(error instanceof DamagedRangeError)) throw error;
+    suspend(partition, error);
+  };
   const compactor = new IndexCompactor({
     ...options,
+    onError,
     scheduler,
     onMerged: (partition) => flusher.markBehind(partition),
   });
-  const flusher: Flusher = new Flusher({ ...options, scheduler, batchItems, compactor, collector });
+  const flusher: Flusher = new Flusher({ ...options, scheduler, batchItems, compactor, collector, onError });
   return {
     options,
     scheduler,
@@ -62,6 +75,8 @@ export function createSharedResources(options: PartitionHostOptions): SharedReso
     collector,
     compactor,
     flusher,
+    repairs: new Repairs(options),
+    suspend,
   };
 }
 
@@ -91,8 +106,16 @@ export async function loadPartition(
   const log = new PartitionLog(options.log, number, descent?.ancestors, options.onAppend, options.chunkIndex);
   const history = new PartitionHistory(log, options.checkpoints);
   const { turn } = shared.dependencies;
+  const { repairs } = shared;
+  repairs.noteOpening(number, rules);
+  await repairs.quiet(number);
+  await run(() => repairs.clearIfDamaged(number, history));
   await run(() => recoverViews(history, { store, number, range: descent?.range, indexer, turn }));
-  const partition = new Partition({
+  const failure = repairs.failureOf(number);
+  const refuse = (): never => {
+    throw failure;
+  };
+  const partition: Partition = new Partition({
     number,
     origin,
     descent,
@@ -124,14 +147,16 @@ export async function loadPartition(
     turn,
     scheduler: shared.scheduler,
     longCommitChanges: options.batchItems ?? BATCH_ITEMS,
-    admitWrite: options.admitWrite,
+    admitWrite: failure === undefined ? options.admitWrite : refuse,
     admitEntry: options.admitEntry,
     fencing: options.fencing,
     inheritedOrigins: options.inheritedOrigins,
     expiryMs: options.expiryMs ?? (() => runtime.nowMs()),
     endsByEntry: options.endsByEntry,
-    onBroken: options.onFailed,
+    onBroken: (error) =>
+      error instanceof DamagedRangeError ? shared.suspend(partition, error) : options.onFailed(error),
   });
+  partition.damage = failure;
   partition.items.keepsHistory = keepsHistory;
   // Flushes during recovery must maintain the expiry index too.
   partition.expiry.isIndexed = hasExpiryIndex(store, number);

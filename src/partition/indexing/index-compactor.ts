@@ -51,6 +51,8 @@ export interface IndexCompactorOptions {
   readonly hasRoomFor?: HasRoomFor;
   /** Called when a merged run is written, and needs a flush of this partition to take effect. */
   readonly onMerged: (partition: FlushablePartition) => void;
+  /** See FlusherOptions. */
+  readonly onError: (partition: FlushablePartition, error: unknown) => void;
   readonly onFailed: (reason: unknown) => void;
 }
 
@@ -126,7 +128,8 @@ export class IndexCompactor {
     for (const partition of this.#due) {
       this.#due.delete(partition);
       this.#busyWith = [partition];
-      if (!partition.isEnded) await this.#merge(partition);
+      if (!partition.isEnded)
+        await this.#merge(partition).catch((error: unknown) => this.#options.onError(partition, error));
       return;
     }
   }

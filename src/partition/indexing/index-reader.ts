@@ -50,6 +50,16 @@ export type RunPostings = (
   turn: () => Promise<void>,
 ) => Promise<void>;
 
+const cacheIds = new WeakMap<IndexRun, number>();
+let lastCacheId = 0;
+
+/** A run's own id would not do: a partition that is rebuilt from a checkpoint gives it to another run. */
+function cacheIdOf(run: IndexRun): number {
+  const known = cacheIds.get(run);
+  if (known === undefined) cacheIds.set(run, ++lastCacheId);
+  return known ?? lastCacheId;
+}
+
 /** Reads the runs of one manifest from a store or a snapshot. */
 export class IndexReader {
   readonly #partition: PartitionNumber;
@@ -228,7 +238,7 @@ export class IndexReader {
   }
 
   #nameOf(run: IndexRun, place: number | string): string {
-    return `${this.#partition}/${run.id}/${place}`;
+    return `${cacheIdOf(run)}/${place}`;
   }
 }
 

@@ -9,7 +9,7 @@ import type { EffectivePartitionKey } from '../../resource/index.ts';
 
 /** One run of an index (see RunBuilder), as listed in the manifest. */
 export interface IndexRun {
-  /** Never reused, not even after a restart. */
+  /** Never reused, not even after a restart, until the partition is rebuilt. */
   readonly id: number;
   readonly blockCount: number;
   readonly bytes: number;

@@ -11,6 +11,7 @@
  */
 import { asBuffer, assert, finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
 import { type HybridTime, unixMs } from '../../causality/index.ts';
+import type { Lsn } from '../../log/index.ts';
 import { type EffectivePartitionKey, type EpkRange, overwriteVersion } from '../../resource/index.ts';
 import { replacedSteps } from '../changes/history.ts';
 import { type Change, type Entry, encodeEntry, encodingSteps } from '../codec/entry.ts';
@@ -281,8 +282,16 @@ function demandFit(shares: readonly Share[], entries: readonly Delivery[], fract
 
 /** Applies one entry in each partition, and logs them in one group. */
 function logTogether(shares: readonly Share[], entries: readonly Delivery[]): Promise<unknown> {
-  const append = () =>
-    shares.map(({ partition }, at) => partition.sequencer.commit([entries[at] as Delivery]));
+  const parts = shares.map(({ partition }, at) => [partition.sequencer, [entries[at] as Delivery]] as const);
+  const tails: Lsn[] = [];
+  try {
+    for (const [sequencer, own] of parts) tails.push(sequencer.applyAll(own));
+  } catch (error) {
+    // A read of the store has failed. No part may reach the log, and memory has some of them.
+    for (const [sequencer] of parts.slice(0, tails.length + 1)) sequencer.options.onBroken(error);
+    throw error;
+  }
+  const append = () => parts.map(([sequencer, own], at) => sequencer.appendAll(tails[at] as Lsn, own));
   return Promise.all(shares[0]?.partition.history.log.atomically(append) ?? []);
 }
 

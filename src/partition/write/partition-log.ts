@@ -34,6 +34,7 @@ export class PartitionLog {
   /** What `appendedBytes` was at some LSNs, oldest first. */
   readonly #marks: { readonly lsn: Lsn; readonly appendedBytes: number }[] = [];
   readonly #onAppend: ((bytes: number) => void) | undefined;
+  #lastAppend: Promise<unknown> | undefined;
 
   constructor(
     log: Log,
@@ -179,6 +180,12 @@ export class PartitionLog {
     for (const entry of stored) bytes += entry.length;
     this.appendedBytes += bytes;
     this.#onAppend?.(bytes);
-    return this.#log.append(this.#number, tail, stored);
+    this.#lastAppend = this.#log.append(this.#number, tail, stored);
+    return this.#lastAppend;
+  }
+
+  /** Resolves when the appends so far are durable or have failed. */
+  async appended(): Promise<void> {
+    await this.#lastAppend?.catch(() => undefined);
   }
 }

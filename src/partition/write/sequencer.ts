@@ -114,13 +114,18 @@ export class Sequencer {
    * Applies and logs entries that were validated in this synchronous step. Resolves when they are durable.
    */
   commit(entries: readonly Delivery[]): Promise<void> {
+    return this.appendAll(this.applyAll(entries), entries);
+  }
+
+  /** The first half of `commit`. Returns the LSN before the entries, which the second half takes. */
+  applyAll(entries: readonly Delivery[]): Lsn {
     this.applied.finish();
     const expectedTail = this.applied.lsn;
     this.#items.inBatch(entries, (entry) => this.applyEntry(entry));
-    return this.#appendAll(expectedTail, entries);
+    return expectedTail;
   }
 
-  #appendAll(expectedTail: Lsn, entries: readonly Delivery[]): Promise<void> {
+  appendAll(expectedTail: Lsn, entries: readonly Delivery[]): Promise<void> {
     const encoded = entries.map(({ bytes }) => bytes);
     return this.append(expectedTail, encoded, undefined, entries);
   }
@@ -160,7 +165,7 @@ export class Sequencer {
   /** Ends a long commit whose entries are applied. Resolves when they are durable. */
   endLong(tail: Lsn, entries: readonly Delivery[]): Promise<void> {
     this.applied.setUnfinished(undefined);
-    return this.#appendAll(tail, entries);
+    return this.appendAll(tail, entries);
   }
 
   /** Ends a long commit whose entries will never reach the log. */

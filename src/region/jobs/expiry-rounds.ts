@@ -47,9 +47,12 @@ export class ExpiryRounds {
   }
 
   async #round(): Promise<void> {
-    if (this.#mayEnd()) await this.#options.host.endDue(() => this.#mayEnd());
-    this.#cancel = undefined;
-    this.look();
+    try {
+      if (this.#mayEnd()) await this.#options.host.endDue(() => this.#mayEnd());
+    } finally {
+      this.#cancel = undefined;
+      this.look();
+    }
   }
 
   get #isWanted(): boolean {

@@ -41,6 +41,7 @@ export class RegionJobs {
   #cancelTick: Cancel | undefined;
   /** The round of garbage collection in progress. */
   #collecting: Promise<void> | undefined;
+  #repairing: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: RegionOptions, region: RegionParts) {
@@ -118,8 +119,16 @@ export class RegionJobs {
     await Promise.all([this.#splits.look(), this.#merges.look()]);
   }
 
+  /** Opening a suspended partition repairs it. */
+  async #repair(): Promise<void> {
+    const { host, parts } = this.#region;
+    const containers = Object.values(this.#options.directory.state.containers);
+    await Promise.all(containers.map((record) => parts.open(record)));
+    if (!this.#isStopped) await host.repairs.releaseSetAside();
+  }
+
   #tickLater(): void {
-    const { clock, parts, peers, isServing, collect } = this.#region;
+    const { host, clock, parts, peers, isServing, collect } = this.#region;
     this.#cancelTick = this.#options.runtime.after(TICK_MS, () => {
       peers.sampleExposure();
       const news = clock.news();
@@ -131,6 +140,10 @@ export class RegionJobs {
       void this.#attempt(this.#formerNames.tick());
       void this.#attempt(this.#indexBuilders.tick());
       if (isServing()) void this.#attempt(parts.probe());
+      if (host.repairs.isDue)
+        this.#repairing ??= this.#attempt(this.#repair()).finally(() => {
+          this.#repairing = undefined;
+        });
       // A round can be long after a region returns, so nothing else waits for it.
       this.#collecting ??= this.#attempt(collect()).finally(() => {
         this.#collecting = undefined;

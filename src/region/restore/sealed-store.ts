@@ -34,6 +34,7 @@ export function sealedStore(store: Store, key: TemporaryKey): Store {
       const batch = store.batch();
       return {
         set: (name, value) => batch.set(hide(key, name), sealed(value)),
+        retract: (from, to) => batch.retract(from, to),
         commit: () => batch.commit(),
         abandon: () => batch.abandon(),
       };

@@ -63,6 +63,12 @@ const asJson = (value: object | undefined) => Buffer.from(JSON.stringify(value) 
 
 /** A copy of a trimmed log could not be restored without a checkpoint. */
 function demandCheckpoints({ host }: StorageContext): void {
+  const [failed] = host.repairs.failedRanges;
+  if (failed !== undefined)
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      `The files of ${failed} are damaged. Back up another region, or delete that container first.`,
+    );
   for (const number of host.numbers()) {
     const history = host.get(number)?.history;
     if (history === undefined || history.base.lsn === 0 || history.checkpoints().length > 0) continue;

@@ -72,7 +72,7 @@ export class Checkpointer {
     isUrgent: () => boolean,
   ): Promise<void> {
     const { host, checkpointBytes, spreadsRounds = false, isStopped, warn } = this.#context;
-    const partitions = [...host.numbers()].flatMap((number) => host.get(number) ?? []);
+    const partitions = host.undamaged();
     const before = this.#growth;
     for (const partition of partitions) {
       const { history } = partition;
@@ -169,7 +169,7 @@ export class Checkpointer {
     const { runtime, host, space, stableIn, isStopped } = this.#context;
     this.#pending++;
     const writing = this.#queue.take(async () => {
-      if (partition.isEnded || isStopped()) return true;
+      if (partition.isEnded || partition.damage !== undefined || isStopped()) return true;
       const bytes = sizeOf(partition);
       if (
         (freesSpace || this.#shrunkAt.has(partition) ? space?.fits(bytes) : space?.hasRoomFor(bytes)) ===

@@ -10,8 +10,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
 import type { RequiredPart } from '../../partition/index.ts';
 import {
+  type Checkpoint,
   CheckpointCatalog,
   type PartitionHostOptions,
+  rebuildObstacle,
   SpaceReclaimer,
   ViewsForgetfulError,
 } from '../../partition/index.ts';
@@ -24,7 +26,7 @@ import { Checkpointer } from './checkpointer.ts';
 import { diskAdmission } from './disk-admission.ts';
 import { LackingParts } from './lacking-parts.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
-import { Seeder } from './seeder.ts';
+import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
 import type { StandbyProgress } from './standby-hold.ts';
 import type { StorageOptions } from './storage-options.ts';
@@ -194,19 +196,28 @@ export class RegionStorage {
     const { context, checkpointer } = this.#jobs;
     const history = context.host.get(error.partition)?.history;
     if (history === undefined) return;
-    const tooNew = () => history.checkpoints().filter(({ horizon }) => !error.context.coversAll(horizon));
+    const fits = ({ horizon }: Checkpoint) => error.context.coversAll(horizon);
+    const tooNew = () => history.checkpoints().filter((checkpoint) => !fits(checkpoint));
     const isPossible = () => history.base.lsn === 0 || tooNew().length < history.checkpoints().length;
-    if (!isPossible()) {
+    if (!isPossible() || (await rebuildObstacle(history, fits)) !== undefined) {
       this.#passes.warn(
         `partition ${error.partition} refuses a write that was made on a disk older than every checkpoint; ` +
           'wipe the region that was started from a copy of its files',
       );
       return;
     }
+    if (this.#passes.isStopped) return;
     this.stop();
     await Promise.all([this.#passes.running, checkpointer.settled()]);
-    if (isPossible()) for (const checkpoint of tooNew()) await this.#catalog.remove(checkpoint);
+    // A trim may have ended meanwhile. The region then only reopens, and keeps its views.
+    if (!isPossible()) return this.#options.onFailed(new SeedsReadyError('a rebuild is no longer possible'));
+    for (const checkpoint of tooNew()) await this.#catalog.remove(checkpoint);
     this.#options.onFailed(error);
+  }
+
+  /** Verifies every checkpoint once. The next pass replaces those that are damaged. */
+  scrub(pace: (bytes: number) => Promise<boolean>): Promise<void> {
+    return this.#catalog.scrub(pace);
   }
 
   async backup(request: BackupRequest): Promise<Buffer> {
@@ -234,6 +245,7 @@ export class RegionStorage {
       logHolders: trimmer.holders.reported,
       fullRanges: trimmer.limit.fullRanges(),
       incompleteRanges: context.replication() === undefined ? [] : parts.ranges(),
+      damagedRanges: context.host.repairs.failedRanges,
       hasBackup: this.#hold.isActive,
       isDiskFull: this.#storage.space?.isFull ?? false,
       seeding: seeder.progress,

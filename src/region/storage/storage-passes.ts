@@ -12,8 +12,8 @@ import { AssertionError, assert } from '../../base/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
 import type { SpaceReclaimer } from '../../partition/index.ts';
 import type { Replication } from '../../replication/index.ts';
-import type { Cancel } from '../../runtime/index.ts';
-import { StoreFailedError } from '../../store/index.ts';
+import { type Cancel, damageMessage } from '../../runtime/index.ts';
+import { DamagedRangeError, StoreFailedError } from '../../store/index.ts';
 import type { RegionOptions } from '../region-options.ts';
 import type { BackupHold } from './backup-hold.ts';
 import type { Checkpointer } from './checkpointer.ts';
@@ -115,8 +115,8 @@ export class StoragePasses {
   }
 
   /** Reports a damaged checkpoint, which the next pass replaces. */
-  readonly onDamage = ({ message }: Error): void => {
-    this.warn(`the checkpoint ${message}; the region skips and replaces it`);
+  readonly onDamage = ({ message }: Error, keptAs: readonly string[]): void => {
+    this.warn(damageMessage(`the checkpoint ${message}`, keptAs, 'Writing another from the store'));
     this.#hasLostCheckpoint = true;
   };
 
@@ -210,7 +210,7 @@ export class StoragePasses {
    * fatal.
    */
   jobFailed(error: unknown): void {
-    if (this.#isStopped) return;
+    if (this.#isStopped || error instanceof DamagedRangeError) return;
     const isFatal = [StoreFailedError, LogDamagedError, AssertionError].some((kind) => error instanceof kind);
     if (isFatal) this.#options.onFailed(error);
     else this.warn(`checkpoints are delayed: ${error instanceof Error ? error.message : String(error)}`);

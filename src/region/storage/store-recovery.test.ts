@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { contentOf, records, storeWorld } from '../../../test/kit/store-world.ts';
 import { loggerOf } from '../../base/index.ts';
-import { destroyStore, StoreFailedError } from '../../store/index.ts';
+import { StoreFailedError, setStoreAside } from '../../store/index.ts';
 import { StoreRecovery } from './store-recovery.ts';
 
 const write = (store) => store.write(records({ to: 1, bytes: 1 })).finally(() => store.close());
@@ -16,10 +16,10 @@ async function stored() {
     logger: loggerOf(() => undefined),
     region: 'One',
     openStore: open,
-    destroyStore: () => destroyStore(folder()),
+    setStoreAside: () => setStoreAside(folder()),
   });
   const failBatch = (code) => disk.failNext({ operation: 'open', code, path: /\.run\.new$/ });
-  return { recovery, open, failBatch };
+  return { recovery, open, failBatch, disk };
 }
 
 test.each(['ENOSPC', 'EMFILE', 'ENOMEM'])(
@@ -34,12 +34,13 @@ test.each(['ENOSPC', 'EMFILE', 'ENOMEM'])(
 
 test.each([
   ['EMFILE', 'kept', 1],
-  ['EIO', 'rebuilt', 0],
+  ['EIO', 'set aside', 0],
 ])('a store that fails twice with %s is %s', async (code, _, left) => {
-  const { recovery, open, failBatch } = await stored();
+  const { recovery, open, failBatch, disk } = await stored();
   for (const expected of [1, left]) {
     failBatch(code);
     const remedy = await write(await open()).catch((error) => recovery.diagnose(error));
     expect(await recovery.open(remedy, read)).toHaveLength(expected);
   }
+  expect(disk.paths()).toContain(left === 0 ? 'store/b1.run.1.damaged' : 'store/b1.run');
 });

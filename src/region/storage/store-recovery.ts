@@ -1,22 +1,26 @@
 import type { Logger } from '../../base/index.ts';
-import { ViewsForgetfulError } from '../../partition/index.ts';
-import { isDiskFull, type Runtime, sleep } from '../../runtime/index.ts';
-import { isShortage, type Store, StoreDamagedError, StoreFailedError } from '../../store/index.ts';
+import type { PartitionNumber } from '../../log/index.ts';
+import { clearViews, ViewsForgetfulError } from '../../partition/index.ts';
+import { damageMessage, isDiskFull, type Runtime, sleep } from '../../runtime/index.ts';
+import { DamagedRangeError, isShortage, type Store, StoreFailedError } from '../../store/index.ts';
 import { SeedsReadyError } from './seeder.ts';
 
 interface StoreRecoveryOptions {
   readonly runtime: Runtime;
   readonly logger: Logger;
   readonly region: string;
-  readonly destroyStore: () => Promise<void>;
+  readonly setStoreAside: () => Promise<string[]>;
   readonly openStore: () => Promise<Store>;
 }
 
 /**
- * How to open a store. `reopen` keeps it and `rebuild` deletes it first. `retry` keeps it unless it has
- * failed twice within a minute.
+ * How to open a store. `reopen` keeps it. `retry` keeps it unless it has failed twice within a minute, and
+ * then sets it aside. `rebuild` names a partition to clear, whose checkpoint and log were just verified.
  */
-export type StoreRemedy = 'reopen' | 'retry' | 'rebuild';
+export type StoreRemedy = 'reopen' | 'retry' | { readonly rebuild: PartitionNumber };
+
+/** The next step after a store was set aside. */
+export const REBUILDING = 'Rebuilding the store from the checkpoints and the log';
 
 const REPEATED_FAILURE_MS = 60_000;
 const SHORT_ATTEMPTS = 8;
@@ -26,7 +30,6 @@ const SHORT_PAUSE_MS_MAX = 1000;
 export class StoreRecovery {
   readonly #options: StoreRecoveryOptions;
   #failedAtMs = Number.NEGATIVE_INFINITY;
-  #isRebuildDue = false;
 
   constructor(options: StoreRecoveryOptions) {
     this.#options = options;
@@ -37,31 +40,39 @@ export class StoreRecovery {
     const { logger, region } = this.#options;
     if (reason instanceof StoreFailedError && isDiskFull(reason)) return 'await room';
     if (reason instanceof SeedsReadyError) return 'reopen';
-    if (reason instanceof ViewsForgetfulError || reason instanceof StoreDamagedError) {
-      // Every request and job that was using the store reports the same damage.
-      if (!this.#isRebuildDue)
-        logger.error(`region ${region}: ${reason.message}; rebuilding the store from the log`);
-      this.#isRebuildDue = true;
-      return 'rebuild';
+    if (reason instanceof ViewsForgetfulError) {
+      logger.error(`region ${region}: ${reason.message}; rebuilding that partition from the log`);
+      return { rebuild: reason.partition };
     }
     logger.error(`region ${region} failed: ${stackOf(reason)}`);
+    if (reason instanceof DamagedRangeError) return 'retry';
     if (!(reason instanceof StoreFailedError)) return 'fatal';
     return isShortage(reason) ? 'reopen' : 'retry';
   }
 
-  /** Gives `use` the store, and an empty one if the first is damaged. A failing `use` must close it. */
+  /** Gives `use` the store, and an empty one if the first fails. A failing `use` must close it. */
   async open<T>(remedy: StoreRemedy, use: (store: Store) => Promise<T>): Promise<T> {
-    const { logger, region, destroyStore, openStore } = this.#options;
-    if (this.#mustRebuild(remedy)) await destroyStore();
-    this.#isRebuildDue = false;
+    const { openStore } = this.#options;
+    if (remedy === 'retry' && this.#hasFailedTwice()) await this.#setAside('it has failed twice');
     try {
-      return await use(await openStore());
+      const store = await openStore();
+      if (typeof remedy === 'object')
+        await clearViews(store, remedy.rebuild).catch(async (error: unknown) => {
+          await store.close();
+          throw error;
+        });
+      return await use(store);
     } catch (error) {
       if (!(error instanceof StoreFailedError) || isShortage(error)) throw error;
-      logger.warn(`region ${region}: the store is damaged (${error.message}); rebuilding it from the log`);
-      await destroyStore();
+      await this.#setAside(error.message);
       return use(await openStore());
     }
+  }
+
+  async #setAside(reason: string): Promise<void> {
+    const { logger, region, setStoreAside } = this.#options;
+    const finding = `region ${region}: the store cannot be used: ${reason}`;
+    logger.warn(damageMessage(finding, await setStoreAside(), REBUILDING));
   }
 
   /**
@@ -80,11 +91,10 @@ export class StoreRecovery {
     }
   }
 
-  #mustRebuild(remedy: StoreRemedy): boolean {
-    if (remedy === 'reopen') return false;
+  #hasFailedTwice(): boolean {
     const previousMs = this.#failedAtMs;
     this.#failedAtMs = this.#options.runtime.monotonicMs();
-    return remedy === 'rebuild' || this.#failedAtMs - previousMs < REPEATED_FAILURE_MS;
+    return this.#failedAtMs - previousMs < REPEATED_FAILURE_MS;
   }
 }
 

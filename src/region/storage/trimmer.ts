@@ -131,6 +131,7 @@ export class Trimmer {
   /** Trims the partition's own log. True when the partition needs nothing of its ancestors any more. */
   async trim(of: ListedPartition): Promise<boolean> {
     const { container, partition } = of;
+    if (partition.damage !== undefined) return false;
     await this.#announcer.retract(of);
     await this.#enforceLimit(of);
     const { catalog, store } = this.#context;
@@ -145,9 +146,10 @@ export class Trimmer {
       history.expectBase(target.position);
       await history.log.trim(target.position.lsn);
       this.#trimmedTo.add(target);
+      await catalog.releaseSetAside(number);
       if (!partition.isEnded) await positions.dropBefore(target.position.lsn, store, number);
     }
-    if (this.#isUnchanged(container)) await this.#prune(partition);
+    if (this.#isUnchanged(container) && !partition.isEnded) await this.#prune(partition);
     return target !== undefined;
   }
 

@@ -198,7 +198,7 @@ export class Feed {
   }
 
   #failRead(read: Parameters<SourceSession['failRead']>[0], error: unknown): void {
-    const isDropped = this.#options.table.get(read.partition.number) !== read.partition;
+    const isDropped = this.#options.table.get(read.partition.number) === undefined;
     if (isDropped) this.#session.markDropped(read.partition.number);
     else if (error instanceof RangeError) this.#session.failRead(read);
     else if (error instanceof ObjectOutageError) this.#postpone(read.partition.number);

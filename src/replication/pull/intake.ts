@@ -180,7 +180,7 @@ export class Intake {
   #laneOf(number: PartitionNumber): PartitionLane | undefined {
     if (this.#isClosed) return undefined;
     const partition = this.#options.table.get(number);
-    if (partition === undefined) return undefined;
+    if (partition === undefined || partition.isSuspended) return undefined;
     let lane = this.#lanes.get(number);
     if (lane === undefined) {
       lane = new PartitionLane(partition, this.#options, () => {

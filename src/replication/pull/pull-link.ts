@@ -245,8 +245,9 @@ export class PullLink {
 }
 
 function rowOf({ table, knownOf }: PullLinkOptions, partition: PartitionNumber): SubscribedRow | undefined {
-  const vector = table.get(partition)?.vector;
-  return vector && { partition, vector, known: knownOf(partition) };
+  const opened = table.get(partition);
+  if (opened === undefined || opened.isSuspended) return undefined;
+  return { partition, vector: opened.vector, known: knownOf(partition) };
 }
 
 interface AttemptEvents {

@@ -3,14 +3,14 @@
  *
  * Each step commits by itself and frees the input files that it has passed. So a compaction needs room for
  * about one file of each input run, a crash loses one step, and between two steps a small compaction of new
- * runs can overtake a large one.
+ * runs can overtake a large one. A damaged run and the older ones wait until the damage is cleared.
  */
 import { compareBytes, isMemoryTight, SerialQueue } from '../../base/index.ts';
 import { type Cancel, CLAIM_AWAITED, CooperativeScheduler } from '../../runtime/index.ts';
 import { RunWriter } from '../files/run-writer.ts';
 import type { RunSet } from '../run-set.ts';
-import { type KeyRange, replaced, type Selection, select, spliced, totalBytes } from '../runs.ts';
-import { StoreFailedError } from '../store.ts';
+import { type KeyRange, type Runs, replaced, type Selection, select, spliced, totalBytes } from '../runs.ts';
+import { DamagedRangeError, StoreDamagedError, StoreFailedError } from '../store.ts';
 import { isShortage, type StoreLife } from '../store-life.ts';
 import { CompactionStep } from './compaction-step.ts';
 import type { CompactionPolicy } from './policy.ts';
@@ -99,6 +99,10 @@ export class Compactor {
     return !this.#isStopped && this.#life.isWritable;
   }
 
+  get #soundRuns(): Runs {
+    return this.#set.damage.newerThanDamage(this.#set.runs);
+  }
+
   get #hasWork(): boolean {
     return (
       this.#planned.length + this.#requested.length > 0 ||
@@ -114,7 +118,7 @@ export class Compactor {
   }
 
   #watchForIdle(): void {
-    if (this.#cancelWatch !== undefined || !this.#policy.isOutweighed(this.#set.runs, 'idle')) return;
+    if (this.#cancelWatch !== undefined || !this.#policy.isOutweighed(this.#soundRuns, 'idle')) return;
     this.#writtenBytes = 0;
     this.#cancelWatch = this.#set.folder.runtime.after(IDLE_MS, () => {
       this.#cancelWatch = undefined;
@@ -163,7 +167,7 @@ export class Compactor {
 
   /** A new compaction of runs that are newer than those of the planned ones. */
   #choose(bytesMax: number): Selection | undefined {
-    const { runs } = this.#set;
+    const runs = this.#soundRuns;
     const policy = this.#policy;
     const newest = this.#planned.at(-1)?.newest;
     if (newest !== undefined)
@@ -206,6 +210,11 @@ export class Compactor {
         return replaced(runs, { ...selection, to }, kept);
       }, written);
       return to;
+    } catch (error) {
+      // The compaction ends at damage, which the store reports to its owner.
+      if (error instanceof StoreDamagedError && set.failRead(error) instanceof DamagedRangeError)
+        return selection.to;
+      throw error;
     } finally {
       set.unpin(version);
     }

@@ -9,9 +9,10 @@
  *
  * Only the root stays in memory, so a lookup reads one data block, and an index block if the cache lacks it.
  */
+import { StoreDamagedError } from '../store.ts';
 import { Block, type BlockHandle, seedOf } from './block.ts';
 import { mayHave } from './key-filter.ts';
-import { wordAt } from './record.ts';
+import { copyOf, wordAt } from './record.ts';
 import { damageIn, type RunFolder } from './run-folder.ts';
 import { returnBuffer, takeBuffer } from './spare-buffers.ts';
 
@@ -112,15 +113,38 @@ export class RunFile {
     }
   }
 
-  /** About how many bytes the keys of [from, to) take, to within a block. Always less than `size`. */
+  /**
+   * About how many bytes the keys of [from, to) take, to within a block. Always less than `size`, and 0 if
+   * the file is too damaged to tell: a range deletion must be able to cut such a file.
+   */
   bytesIn(from: Uint8Array, to: Uint8Array): number {
-    return this.#offsetOf(to) - this.#offsetOf(from);
+    try {
+      return this.#offsetOf(to) - this.#offsetOf(from);
+    } catch (error) {
+      if (error instanceof StoreDamagedError) return 0;
+      throw error;
+    }
+  }
+
+  /** The last keys of the block at `offset` and of its predecessor; undefined where the file ends. */
+  fencesAround(offset: number): { readonly after?: Buffer | undefined; readonly last?: Buffer | undefined } {
+    const { root } = this;
+    const outer = this.#handles.findIndex((handle) => handle.offset >= offset);
+    if (outer < 0) return {};
+    const after = fenceKey(root, outer - 1);
+    if (this.#handles[outer]?.offset === offset) return { after, last: fenceKey(root, outer) };
+    const index = this.#index(outer);
+    let place = 0;
+    while (place + 1 < index.count && index.handle(place).offset < offset) place++;
+    return { after: fenceKey(index, place - 1) ?? after, last: fenceKey(index, place) };
   }
 
   verify(bytes: Buffer, start: number, handle: BlockHandle): Block {
     const block = Block.verified(bytes, start, handle, this.#seed);
     if (block !== undefined) return block;
-    throw damageIn(this.name, `the block at offset ${handle.offset} does not match its checksum`);
+    const damage = damageIn(this.name, `the block at offset ${handle.offset} does not match its checksum`);
+    damage.place = { file: this.name, offset: handle.offset };
+    throw damage;
   }
 
   /** Reads the root block from the disk, also if it is in memory. */
@@ -141,9 +165,9 @@ export class RunFile {
     return this.verify(bytes, 0, handle);
   }
 
-  remove(): Promise<void> {
+  async remove(isDamaged: boolean): Promise<void> {
     for (const handle of this.#handles) this.folder.indexBlocks.delete(handle);
-    return this.folder.remove(this.name);
+    await (isDamaged ? this.folder.setAside([this.name]) : this.folder.remove(this.name));
   }
 
   #findIn(bytes: Buffer, handle: BlockHandle, key: Uint8Array): Buffer | null | undefined {
@@ -168,6 +192,10 @@ export class RunFile {
     this.folder.indexBlocks.set(handle, index, handle.length + CACHED_OVERHEAD_BYTES);
     return index;
   }
+}
+
+function fenceKey(fences: Block, place: number): Buffer | undefined {
+  return place < 0 ? undefined : copyOf(fences.bytes, fences.keyAt(place), fences.valueAt(place));
 }
 
 function valueIn(block: Block, key: Uint8Array): Buffer | null | undefined {

@@ -1,6 +1,13 @@
 /** The folder of a store: its open files and cached index blocks, both bounded. */
 import { WeightedCache } from '../../base/index.ts';
-import { type BlockingFile, cachedFilesMax, type Disk, type Runtime } from '../../runtime/index.ts';
+import {
+  type BlockingFile,
+  cachedFilesMax,
+  type Disk,
+  fileFolder,
+  type Runtime,
+  setAside,
+} from '../../runtime/index.ts';
 import { StoreDamagedError, StoreFailedError } from '../store.ts';
 import type { Block, BlockHandle } from './block.ts';
 
@@ -82,6 +89,11 @@ export class RunFolder {
     return this.disk.remove(this.pathOf(name));
   }
 
+  setAside(names: readonly string[]): Promise<string[]> {
+    for (const name of names) this.#closeFile(name);
+    return setAside(fileFolder(this.disk, this.directory), names);
+  }
+
   close(): void {
     this.#isClosed = true;
     for (const name of this.#open.keys()) this.#closeFile(name);
@@ -118,7 +130,9 @@ export class RunFolder {
 }
 
 export function damageIn(name: string, reason: string, cause?: unknown): StoreDamagedError {
-  return new StoreDamagedError(`file ${name} is damaged: ${reason}`, { cause });
+  const damage = new StoreDamagedError(`file ${name} is damaged: ${reason}`, { cause });
+  damage.place = { file: name };
+  return damage;
 }
 
 /** The error of a read as a StoreDamagedError, if it says that the file's bytes are lost. */

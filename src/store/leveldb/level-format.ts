@@ -14,6 +14,8 @@ const TABLE_MAGIC = 0xdb4775248b80fb57n;
 /** After each block: one byte that names its compression, and four of checksum. */
 const TRAILER_BYTES = 5;
 const UNCOMPRESSED = 0;
+/** LevelDB ends each key of a table with a sequence number and a type. */
+const SEQUENCE_BYTES = 8;
 
 const MANIFEST_PAGE_BYTES = 32 << 10;
 /** Checksum (4), length (2), fragment type (1). */
@@ -62,8 +64,10 @@ class Decoder {
     }
   }
 
-  skipKey(): void {
-    this.skip(this.varint());
+  key(): Buffer {
+    const length = this.varint();
+    const start = this.skip(length);
+    return this.#bytes.subarray(start, start + length - SEQUENCE_BYTES);
   }
 
   handle(): BlockHandle {
@@ -76,9 +80,15 @@ function tableName(number: number): string {
   return `${String(number).padStart(6, '0')}.ldb`;
 }
 
-/** The file names of the tables in use. Other tables are obsolete, or unfinished after a crash. */
-export function liveTables(manifest: Buffer): Set<string> {
-  const tables = new Set<string>();
+/** The first and the last key of a table, or bounds of those of a block. */
+export interface KeySpan {
+  readonly first: Buffer;
+  readonly last: Buffer;
+}
+
+/** The tables in use, by file name. Other tables are obsolete, or unfinished after a crash. */
+export function liveTables(manifest: Buffer): Map<string, KeySpan> {
+  const tables = new Map<string, KeySpan>();
   for (const edit of manifestEdits(manifest)) applyEdit(edit, tables);
   return tables;
 }
@@ -101,20 +111,18 @@ function* manifestEdits(bytes: Buffer): Generator<Buffer> {
 }
 
 /** An edit lists its deletions first. */
-function applyEdit(record: Buffer, tables: Set<string>): void {
+function applyEdit(record: Buffer, tables: Map<string, KeySpan>): void {
   for (const fields = new Decoder(record); fields.hasMore; ) {
     const field = fields.varint();
     // A level, the length of the comparator's name, or the field's only number.
     const number = fields.varint();
     if (field === FIELD.comparator) fields.skip(number);
-    if (field === FIELD.compactionPointer) fields.skipKey();
+    if (field === FIELD.compactionPointer) fields.key();
     if (field === FIELD.deletedTable) tables.delete(tableName(fields.varint()));
     if (field !== FIELD.newTable) continue;
-    tables.add(tableName(fields.varint()));
-    // Its size, and its first and last key.
-    fields.varint();
-    fields.skipKey();
-    fields.skipKey();
+    const name = tableName(fields.varint());
+    fields.varint(); // Its size.
+    tables.set(name, { first: fields.key(), last: fields.key() });
   }
 }
 
@@ -143,18 +151,19 @@ export function contentBytes(block: Buffer): number {
   return block[stored] === UNCOMPRESSED ? stored : new Decoder(block).varint();
 }
 
-/** The blocks that an intact index block lists, in file order. */
-export function listedHandles(block: Buffer): BlockHandle[] {
+/** The blocks that an intact index block lists, in file order. No key of a block sorts after its `last`. */
+export function listedHandles(block: Buffer): (BlockHandle & { readonly last: Buffer })[] {
   const content = contentOf(block);
   const restartPoints = content.readUInt32LE(content.length - 4);
   const entries = new Decoder(content.subarray(0, -4 * (restartPoints + 1)));
-  const handles: BlockHandle[] = [];
-  while (entries.hasMore) {
-    entries.varint(); // Bytes shared with the previous key.
+  const handles = [];
+  for (let key = Buffer.alloc(0); entries.hasMore; ) {
+    const shared = key.subarray(0, entries.varint());
     const keyBytes = entries.varint();
     entries.varint(); // Length of the handle.
-    entries.skip(keyBytes);
-    handles.push(entries.handle());
+    const start = entries.skip(keyBytes);
+    key = Buffer.concat([shared, content.subarray(start, start + keyBytes)]);
+    handles.push({ ...entries.handle(), last: key.subarray(0, -SEQUENCE_BYTES) });
   }
   return handles;
 }

@@ -21,6 +21,8 @@ type Pair = [key: Buffer, value: Buffer];
 interface LevelOptions {
   readonly directory: string;
   readonly formatVersion: number;
+  /** Whether the store's own keys lay in a damaged block. The records' checksums then prove the format. */
+  readonly lacksReserved?: boolean;
 }
 
 /** Yields all records in key order. @throws StoreDamagedError, StoreLockedError, and as `demandFormat`. */
@@ -33,7 +35,7 @@ export async function* levelRecords(options: LevelOptions): AsyncGenerator<Pair[
   });
   try {
     await level.open();
-    checkReserved(await level.iterator({ gte: RESERVED }).all(), options);
+    if (!options.lacksReserved) checkReserved(await level.iterator({ gte: RESERVED }).all(), options);
     const iterator = level.iterator({ lt: RESERVED, highWaterMarkBytes: READ.bytes });
     for (;;) {
       const pairs = await iterator.nextv(READ.records);

@@ -1,4 +1,4 @@
-import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { ClassicLevel } from 'classic-level';
 import { expect, onTestFinished, test } from 'vitest';
@@ -15,18 +15,22 @@ const reserved = (name) => Buffer.concat([Buffer.alloc(8, 0xff), Buffer.from(nam
 const real = createNodeDisk();
 
 /** A store as earlier releases wrote it, partly in a table and partly in LevelDB's own log. */
-async function oldStore({ format = '11', marks = ['n000001'] } = {}) {
+async function oldStore({ format = '11', marks = ['n000001'], written = RECORDS, compactedAt = 200 } = {}) {
   const root = mkdtempSync(`${tmpdir()}/orrery-migration-`);
   onTestFinished(() => rmSync(root, { recursive: true }));
-  const level = new ClassicLevel(`${root}/store`, { keyEncoding: 'buffer', valueEncoding: 'buffer' });
+  const level = new ClassicLevel(`${root}/store`, {
+    keyEncoding: 'buffer',
+    valueEncoding: 'buffer',
+    compression: written === RECORDS,
+  });
   await level.put(reserved('format'), Buffer.from(format));
   for (const mark of marks) await level.put(reserved(mark), Buffer.of(1));
-  for (const [n, { key, value }] of RECORDS.entries()) {
+  for (const [n, { key, value }] of written.entries()) {
     await level.put(
       key,
       Buffer.concat([value, Buffer.from(Uint32Array.of(crc32(value, crc32c(key))).buffer)]),
     );
-    if (n === 200) await level.compactRange(Buffer.of(0), Buffer.of(0xff));
+    if (n === compactedAt) await level.compactRange(Buffer.of(0), Buffer.of(0xff));
   }
   await level.close();
   return level.location;
@@ -74,11 +78,29 @@ test.each([
   expect(await read(directory)).toEqual(LINES);
 });
 
-test('a damaged table and a lost batch are not copied', async () => {
-  const directory = await oldStore();
-  flipBit(`${directory}/${readdirSync(directory).find((name) => name.endsWith('.ldb'))}`, 5);
-  await expect(read(directory)).rejects.toThrow(StoreDamagedError);
+test('a store with a lost batch is not copied', async () => {
   await expect(read(await oldStore({ marks: ['n000001', 'n000003'] }))).rejects.toThrow(StoreDamagedError);
+});
+
+test('a damaged block costs only its partitions, and the old files are kept as they were', async () => {
+  // The first four bytes of a key name its partition: here are three, of 100 records each.
+  const written = records({ to: 30_000, stride: 100, bytes: 500 });
+  const linesOf = (partitions) =>
+    written.map(({ key, value }) => `${key}=${value}`).filter((line) => partitions.includes(line[3]));
+  for (const [share, intact] of [
+    [0.1, '12'],
+    [0.5, '02'],
+    [0.9, '01'],
+  ]) {
+    const directory = await oldStore({ written, compactedAt: 299 });
+    const table = readdirSync(directory).find((name) => name.endsWith('.ldb'));
+    flipBit(`${directory}/${table}`, Math.floor(share * statSync(`${directory}/${table}`).size));
+    const damaged = readFileSync(`${directory}/${table}`);
+    expect(await read(directory)).toEqual(linesOf(intact));
+    expect(await read(directory)).toEqual(linesOf(intact));
+    expect(readFileSync(`${directory}/${table}.1.damaged`).equals(damaged)).toBe(true);
+    expect(readdirSync(directory)).not.toContain('blanked');
+  }
 });
 
 test('a store that is in use, or has a newer format, is kept', async () => {

@@ -3,17 +3,19 @@
  *
  * While LevelDB's file `CURRENT` exists, the old store is the store, and any runs beside it are discarded.
  * The migration deletes that file only once the runs are durable and verified, so it can be killed at any
- * moment.
+ * moment. It leaves out the partitions that have damaged blocks, and then sets the old files aside.
  */
 import { SerialQueue } from '../../base/index.ts';
+import { damageMessage, fileFolder, setAside } from '../../runtime/index.ts';
 import { RunFolder, type RunFolderOptions } from '../files/run-folder.ts';
 import { recoverManifest, removeRuns, writeManifest } from '../manifest.ts';
 import { RunStore } from '../run-store.ts';
-import { filesOf } from '../runs.ts';
+import { ALL_KEYS, filesOf } from '../runs.ts';
 import { verifyFile } from '../scrub.ts';
 import { StoreDamagedError, StoreMigrationError } from '../store.ts';
+import { blankedFolder, copyBlanked, isAffected } from './damaged-tables.ts';
 import { levelRecords } from './level-records.ts';
-import { type LevelFolder, verifyTables } from './table-verification.ts';
+import { type DamagedBlock, type LevelFolder, verifyTables } from './table-verification.ts';
 
 const CURRENT = 'CURRENT';
 const LEVEL_FILES = /^(\d+\.(ldb|ldb\.link|log|dbtmp)|MANIFEST-\d+|LOCK|LOG|LOG\.old)$/;
@@ -34,6 +36,8 @@ export interface MigrationOptions extends RunFolderOptions {
   readonly formatVersion: number;
   /** Gets a line of progress every few seconds. */
   readonly report?: (line: string) => void;
+  /** Gets a line for damage that the opening has set aside. */
+  readonly warn?: (line: string) => void;
 }
 
 /**
@@ -41,23 +45,40 @@ export interface MigrationOptions extends RunFolderOptions {
  * @throws StoreMigrationError if the runs cannot be written, and as `levelRecords` for the old store.
  */
 export async function migrate(options: MigrationOptions): Promise<void> {
+  const { disk, directory } = options;
   if (await hasLevelStore(options)) {
     await migrations.take(async () => {
       options.report?.(`migrating the store in ${options.directory} from LevelDB`);
       await removeRuns(options);
-      const bytes = await verifyTables(options, progressOf(options, 'verifying the old store'));
-      await demandRoom(options, bytes);
+      const { bytes, damaged } = await verifyTables(options, progressOf(options, 'verifying the old store'));
+      await demandRoom(options, damaged.length > 0 ? 2 * bytes : bytes);
+      const names = levelFilesAmong(await disk.list(directory));
       try {
-        await copyRecords(options, bytes);
+        await disk.removeTree(blankedFolder(directory));
+        if (damaged.length > 0) await ofNewStore(options, copyBlanked(options, names, damaged));
+        await copyRecords(options, bytes, damaged);
         await ofNewStore(options, seal(options));
       } catch (error) {
         await removeRuns(options);
         throw error;
+      } finally {
+        await disk.removeTree(blankedFolder(directory));
       }
-      await removeLevelFiles(options);
-      options.report?.(`migrated the store in ${options.directory}`);
+      if (damaged[0] === undefined) await removeLevelFiles(options);
+      else await setDamagedAside(options, names, damaged[0]);
+      options.report?.(`migrated the store in ${directory}`);
     });
   } else await removeLevelFiles(options);
+}
+
+async function setDamagedAside(
+  { disk, directory, warn }: MigrationOptions,
+  names: readonly string[],
+  { table, offset }: DamagedBlock,
+): Promise<void> {
+  const keptAs = await setAside(fileFolder(disk, directory), names);
+  const finding = `file ${directory}/${table} is damaged in the block at offset ${offset}`;
+  warn?.(damageMessage(finding, keptAs, 'Rebuilding the partitions of that block; the others are migrated'));
 }
 
 /**
@@ -73,7 +94,8 @@ export async function demandMigrationRoom(
   for (const directory of stores) {
     const store = { ...options, directory };
     if (!(await hasLevelStore(store))) continue;
-    bytes += await verifyTables(store, progressOf(store, 'measuring the old store')).catch(
+    bytes += await verifyTables(store, progressOf(store, 'measuring the old store')).then(
+      (found) => found.bytes,
       (error: unknown) => {
         // Its region reports the damage, and rebuilds the store.
         if (error instanceof StoreDamagedError) return 0;
@@ -84,9 +106,18 @@ export async function demandMigrationRoom(
   if (bytes > 0) await demandRoom(options, bytes);
 }
 
+/** `CURRENT` comes first. */
+export function levelFilesAmong(names: readonly string[]): string[] {
+  return [...names.filter((name) => name === CURRENT), ...names.filter((name) => LEVEL_FILES.test(name))];
+}
+
 export async function removeLevelFiles({ disk, directory }: LevelFolder): Promise<void> {
-  const names = (await disk.list(directory)).filter((name) => name === CURRENT || LEVEL_FILES.test(name));
+  const all = await disk.list(directory);
+  const names = levelFilesAmong(all);
   if (names.length === 0) return;
+  // A crash has interrupted the setting aside of these files.
+  if (all.some((name) => name.startsWith(`${CURRENT}.`)))
+    return void (await setAside(fileFolder(disk, directory), names));
   await disk.remove(`${directory}/${CURRENT}`);
   await disk.syncDirectory(directory);
   for (const name of names) await disk.remove(`${directory}/${name}`);
@@ -106,15 +137,22 @@ async function demandRoom({ disk, directory }: LevelFolder, bytes: number): Prom
   );
 }
 
-async function copyRecords(options: MigrationOptions, expectedBytes: number): Promise<void> {
+async function copyRecords(
+  options: MigrationOptions,
+  expectedBytes: number,
+  damaged: readonly DamagedBlock[],
+): Promise<void> {
+  const directory = damaged.length > 0 ? blankedFolder(options.directory) : options.directory;
+  const lacksReserved = isAffected(Buffer.from(ALL_KEYS.to), damaged);
   const folder = new RunFolder(options, CACHE_BYTES);
   const store = new RunStore(folder, await ofNewStore(options, recoverManifest(folder, UNFINISHED)));
   const onProgress = progressOf(options, 'copying the store');
   const writes: { key: Buffer; value: Buffer }[] = [];
   let [readBytes, writtenBytes] = [0, 0];
   try {
-    for await (const pairs of levelRecords(options)) {
+    for await (const pairs of levelRecords({ ...options, directory, lacksReserved })) {
       for (const [key, value] of pairs) {
+        if (isAffected(key, damaged)) continue;
         writes.push({ key, value });
         readBytes += key.length + value.length;
       }
@@ -137,7 +175,7 @@ async function seal(options: MigrationOptions): Promise<void> {
     const manifest = await recoverManifest(folder, UNFINISHED);
     const files = [...filesOf(manifest.runs)];
     for (const [place, file] of files.entries()) {
-      await verifyFile(file, async () => true);
+      await verifyFile(file, async () => true, rethrow);
       onProgress((place + 1) / files.length);
     }
     await writeManifest(folder, { ...manifest, formatVersion: options.formatVersion });
@@ -146,7 +184,11 @@ async function seal(options: MigrationOptions): Promise<void> {
   }
 }
 
-/** A StoreFailedError of the new store would make the caller delete the old one. */
+function rethrow(error: unknown): never {
+  throw error;
+}
+
+/** A StoreFailedError of the new store would make the caller set the old one aside. */
 function ofNewStore<T>({ directory }: LevelFolder, work: Promise<T>): Promise<T> {
   return work.catch((error: unknown) => {
     throw new StoreMigrationError(

@@ -1,4 +1,4 @@
-/** Snapshots and their cursors. A snapshot is a pinned list of runs. Any error of a read fails the store. */
+/** Snapshots and their cursors. A snapshot is a pinned list of runs, until it is closed or meets damage. */
 import { assert } from '../../base/index.ts';
 import { copyOf, keyOf } from '../files/record.ts';
 import type { RunSet, Version } from '../run-set.ts';
@@ -20,6 +20,8 @@ export class RunSnapshot implements StoreSnapshot {
   #users = 1;
   #cursors = 0;
   #isClosed = false;
+  /** The error of its first failed read. Every later read gets it too. */
+  #failure: Error | undefined;
 
   constructor(set: RunSet, life: StoreLife) {
     this.#set = set;
@@ -33,7 +35,7 @@ export class RunSnapshot implements StoreSnapshot {
     try {
       return lookUp(this.#version.runs, key);
     } catch (error) {
-      throw this.#life.fail(error);
+      throw this.#fail(error);
     }
   }
 
@@ -70,9 +72,18 @@ export class RunSnapshot implements StoreSnapshot {
 
   async close(): Promise<void> {
     if (this.#isClosed) return;
-    assert(this.#cursors === 0 || this.#life.hasFailed, 'cursors are closed before their snapshot');
+    const hasFailed = this.#failure !== undefined || this.#life.hasFailed;
+    assert(this.#cursors === 0 || hasFailed, 'cursors are closed before their snapshot');
     this.#isClosed = true;
-    this.#leave();
+    if (this.#failure === undefined) this.#leave();
+  }
+
+  /** Lets go of the runs, so that a caller which does not close the snapshot after an error pins nothing. */
+  #fail(error: unknown): Error {
+    const failure = this.#set.failRead(error);
+    if (this.#failure === undefined && !this.#isClosed) this.#leave();
+    this.#failure ??= failure;
+    return failure;
   }
 
   /** Yields at least once, so that a caller's loop cannot hold the event loop. */
@@ -92,7 +103,7 @@ export class RunSnapshot implements StoreSnapshot {
     try {
       return await work();
     } catch (error) {
-      throw this.#life.fail(error);
+      throw this.#fail(error);
     } finally {
       this.#leave();
     }
@@ -107,6 +118,7 @@ export class RunSnapshot implements StoreSnapshot {
 
   #check(): void {
     this.#life.checkFailure();
+    if (this.#failure !== undefined) throw this.#failure;
     assert(!this.#isClosed, 'a closed snapshot is not read');
   }
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { sleep } from '../../../src/runtime/index.ts';
-import { StoreDamagedError, StoreFailedError } from '../../../src/store/index.ts';
+import { DamagedRangeError, StoreDamagedError, StoreFailedError } from '../../../src/store/index.ts';
 import { runs } from '../../kit/properties.ts';
 import { contentOf, keyOf, records, storeWorld } from '../../kit/store-world.ts';
 
@@ -82,6 +82,7 @@ test('a flipped bit anywhere gives no wrong answer, and is found by the opening 
   const expected = await read(first);
   await first.close();
   const expectDamage = (error) => void expect(error).toBeInstanceOf(StoreDamagedError);
+  const expectRange = (error) => void expect(error).toBeInstanceOf(DamagedRangeError);
   expect(disk.paths()).toHaveLength(3);
   for (const path of disk.paths()) {
     for (const offset of disk.contents(path).keys()) {
@@ -90,10 +91,9 @@ test('a flipped bit anywhere gives no wrong answer, and is found by the opening 
       for (const isRead of [true, false]) {
         const store = await open({ unitBytes: 1 << 20 }).catch(expectDamage);
         if (store === undefined) break;
-        if (isRead) await read(store).then((found) => expect(found).toEqual(expected), expectDamage);
-        const stop = store.files.scrub();
-        expectDamage(await store.files.damaged);
-        stop();
+        if (isRead) await read(store).then((found) => expect(found).toEqual(expected), expectRange);
+        await store.files.scrub(async () => true);
+        expect(store.files.damage(), `${path} at ${offset}`).not.toEqual([]);
         await store.close();
       }
       disk.flipBit(path, offset, bit);

@@ -1,7 +1,7 @@
 import type { Dot } from '../../../src/causality/index.ts';
 import { LogDamagedError, type PartitionNumber } from '../../../src/log/index.ts';
 import { type ItemState, isCollectible, isMerged, visiblePut } from '../../../src/merge/index.ts';
-import { StoreFailedError } from '../../../src/store/index.ts';
+import { DamagedRangeError, StoreFailedError } from '../../../src/store/index.ts';
 import { type DeploymentDriver, type RegionLife, whileAlive } from '../environment/deployment-driver.ts';
 import type { RegionUnderTest } from '../environment/region-under-test.ts';
 import type { SimulatedRuntime } from '../environment/simulated-runtime.ts';
@@ -83,6 +83,7 @@ export class Observer {
         for (const number of life.region.partitionNumbers()) this.#judge(life, number, isThorough);
       } catch (error) {
         // A store that a fault has struck may refuse a read, but never gives a wrong answer.
+        if (error instanceof DamagedRangeError) continue;
         if (!(error instanceof StoreFailedError && this.#options.driver.expectsFailure(life))) throw error;
       }
     }

@@ -194,7 +194,7 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))
     const keys = REGIONS.flatMap((region) => [...cluster.logs[region].streams.values()].flatMap(keysIn));
     expect(keys.filter((key) => !objects.objects.has(`cluster/${key}`))).toEqual([]);
     expect([keys.length, objects.counts.remove].map(Math.sign)).toEqual([1, 1]);
-    expect(cluster.lines.filter((line) => line.includes('skips and replaces'))).toEqual([]);
+    expect(cluster.lines.filter((line) => line.includes('Writing another'))).toEqual([]);
   },
 );
 

@@ -130,7 +130,7 @@ function story(
     const world = new World(plan);
     prepare(world);
     await world.cluster.play(() => play(world));
-    const harm = /stays down|skips and replaces|AssertionError|TypeError/;
+    const harm = /stays down|Writing another|AssertionError|TypeError/;
     expect(world.cluster.lines.filter((line) => harm.test(line))).toEqual([]);
   });
 }

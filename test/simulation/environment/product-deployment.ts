@@ -132,7 +132,7 @@ export async function makeProductDeployment(
     changes: (power) => roster.changes(power),
     async open(name, opening, onFailed) {
       const log = await media.of(name).mount(opening);
-      const store = await media.store(name).open(opening, onFailed);
+      const store = await media.store(name).open(opening);
       const scripts = createInProcessRunner(opening, { reusesRealms: true, standStill: opening.standStill });
       const runner = new UnhurriedRunner(scripts, opening, (run) => rarePaths.ran(run));
       runners.set(name, runner);

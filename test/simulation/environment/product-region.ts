@@ -240,8 +240,14 @@ export class ProductRegion implements RegionUnderTest {
         const entries = await this.#storage.read(partition, fromLsn, bytesMax);
         return entries.map((bytes) => withoutOthers(bytes, (key) => cell.holds(key)));
       },
-      lookup: (key) => partition.lookup(key),
-      isQuiet: () => partition.applied.lsn === partition.durable.lsn && !partition.rollback.isDue,
+      lookup: (key) => {
+        if (partition.isSuspended) throw partition.damage;
+        return partition.lookup(key);
+      },
+      isQuiet: () =>
+        !partition.isSuspended &&
+        partition.applied.lsn === partition.durable.lsn &&
+        !partition.rollback.isDue,
     };
   }
 

@@ -1,6 +1,6 @@
 import { STORE_FORMAT } from '../../../src/partition/index.ts';
 import type { Runtime } from '../../../src/runtime/index.ts';
-import { destroyStore, openStore, type Store, StoreDamagedError } from '../../../src/store/index.ts';
+import { openStore, type Store, StoreDamagedError, setStoreAside } from '../../../src/store/index.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { SimulatedDisk } from './simulated-disk.ts';
 
@@ -24,31 +24,30 @@ export class SimulatedStore {
    * Another `runtime` means another life of the machine, and so a power cut. Only planted damage is
    * excused.
    */
-  async open(runtime: Runtime, onDamage?: (damage: StoreDamagedError) => void): Promise<Store> {
+  async open(runtime: Runtime): Promise<Store> {
     if (runtime !== this.#runtime) this.disk.crash();
     this.#runtime = runtime;
     const folder = { disk: this.disk.mount(runtime), directory: DIRECTORY };
-    if (this.damage === 'found') {
-      await destroyStore(folder);
-      this.damage = 'none';
-    }
-    try {
-      const store = await openStore({ ...folder, ...SIZES, runtime, formatVersion: STORE_FORMAT });
-      void store.files.damaged.then((damage) => {
-        if (this.damage === 'hidden') this.damage = 'found';
-        onDamage?.(damage);
-      });
-      return store;
-    } catch (error) {
+    const noteFound = () => {
+      if (this.damage === 'none')
+        throw new StoreDamagedError('the store has found damage that no fault made');
+      this.damage = 'found';
+    };
+    const open = () =>
+      openStore({ ...folder, ...SIZES, runtime, formatVersion: STORE_FORMAT, warn: noteFound });
+    const store = await open().catch(async (error) => {
       if (!(error instanceof StoreDamagedError) || this.damage === 'none') throw error;
       this.damage = 'found';
-      return this.open(runtime, onDamage);
-    }
+      await setStoreAside(folder);
+      return open();
+    });
+    store.files.onDamage(noteFound);
+    return store;
   }
 
   /** False if the store has no complete file. */
   flipBit(chance: SeededRandom): boolean {
-    const paths = this.disk.paths().filter((path) => !path.endsWith('.new'));
+    const paths = this.disk.paths().filter((path) => !/\.(new|damaged)$/.test(path));
     if (paths.length === 0) return false;
     const path = chance.pick(paths);
     this.disk.flipBit(path, chance.integer(0, this.disk.contents(path).length - 1), chance.integer(0, 7));

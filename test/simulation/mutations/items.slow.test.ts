@@ -641,7 +641,7 @@ describe('below', () => {
             if (!isLosing) batch.set(key, value);
             isLosing = false;
           };
-          return { set, commit: () => batch.commit(), abandon: () => batch.abandon() };
+          return { ...batch, set };
         },
       });
     await expectFound('I7 visible is a function of the set of operations', { wrapStore });
