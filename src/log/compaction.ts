@@ -60,13 +60,15 @@ export class Compaction {
   readonly #turn: () => Promise<void>;
   /** For each segment that was too full to compact: how many of its partitions had retained entries then. */
   readonly #examined = new WeakMap<SealedSegment, number>();
+  /** The same for each damaged segment in which a retained entry could not be read. */
+  readonly #unreadable = new WeakMap<SealedSegment, number>();
 
   constructor(parts: CompactionParts) {
     this.#parts = parts;
     this.#turn = new CooperativeScheduler(parts.runtime).begin(0);
   }
 
-  /** Compacts the segments that would shrink by half. One call at a time. */
+  /** Compacts the segments that would shrink by half, and the damaged ones. One call at a time. */
   async run(): Promise<void> {
     const { writer, table, isOpen } = this.#parts;
     await writer.settled();
@@ -75,8 +77,11 @@ export class Compaction {
       if (!isOpen() || awaitsFooter) return;
       // While all of a segment's partitions retain entries in it, the next trim is likely to free it whole.
       const partitions = segment.retained(table).length;
-      if (segment.isDiscarding || partitions === (this.#examined.get(segment) ?? segment.rowCount)) continue;
-      if (!(await this.#compact(segment))) this.#examined.set(segment, partitions);
+      const examined = segment.isDamaged ? undefined : (this.#examined.get(segment) ?? segment.rowCount);
+      if (segment.isDiscarding || partitions === examined) continue;
+      if (segment.isDamaged && partitions === this.#unreadable.get(segment)) continue;
+      const outcomes = segment.isDamaged ? this.#unreadable : this.#examined;
+      if (!(await this.#compact(segment))) outcomes.set(segment, partitions);
     }
   }
 
@@ -88,7 +93,8 @@ export class Compaction {
     const sources = absorbs ? [previous, segment] : [segment];
     for (const source of sources) source.isDiscarding = true;
     try {
-      const records = await this.#readRetained(sources, dataBytes(segment) / 2);
+      const bytesMax = segment.isDamaged ? Number.POSITIVE_INFINITY : dataBytes(segment) / 2;
+      const records = await this.#readRetained(sources, bytesMax);
       if (records === undefined) return false;
       await this.#replace(segment, records);
       await disk.syncDirectory(directory);

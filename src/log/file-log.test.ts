@@ -518,7 +518,7 @@ describe('a scrub', () => {
     await fill(log, 1, 30);
     disk.flipBit(segmentPath(DIRECTORY, 1), 25);
     const finding = 'log segment 000000000001.segment is damaged at offset 0: its header does not check out';
-    expect((await log.scrub()).map(({ message }) => message)).toEqual([finding]);
+    expect((await log.scrub()).map(({ message }) => message)).toEqual([`${finding} (in ${DIRECTORY})`]);
     await log.close();
     await expect(openOn(disk)).rejects.toThrow(finding);
   });

@@ -9,15 +9,17 @@ import { assert, memoryCap } from '../base/index.ts';
 import type { Disk, Runtime } from '../runtime/index.ts';
 import { checkRead } from './argument-checks.ts';
 import { Compaction } from './compaction.ts';
+import { CLOSING_RECORD, Confirmations } from './confirmation.ts';
 import { FrameKind } from './frame.ts';
 import { GroupCommit } from './group-commit.ts';
 import { type Log, type LogDamagedError, LogLockedError, type Lsn, type PartitionNumber } from './log.ts';
 import { PartitionTable } from './partition-table.ts';
 import { recover } from './recovery.ts';
+import { commitReplacement, isReplacing, replacementDisk, settleReplacement } from './replacement.ts';
 import { Scrub } from './scrub.ts';
 import type { SealedSegment } from './sealed-segment.ts';
 import { SegmentFiles } from './segment-files.ts';
-import { markOf, segmentNumber, segmentPath } from './segment-header.ts';
+import { inFolder, markOf, segmentNumber, segmentPath } from './segment-header.ts';
 import { removeUnfinished, SegmentSupply } from './segment-supply.ts';
 import { SpareSegments } from './spare-segments.ts';
 import { StreamReader } from './stream-reader.ts';
@@ -42,14 +44,16 @@ export interface FileLogOptions {
    * allocate the space for large groups ahead.
    */
   readonly hasRoomForSpares?: () => boolean;
+  /** How soon a group is confirmed (confirmation.ts). By default, only by a clean close. */
+  readonly confirmAfterMs?: number;
 }
 
 export interface FileLog extends Log {
   /** The log's disk usage. */
   retention(): LogRetention;
   /**
-   * Slowly reads all sealed segments once, and resolves with the damage that it found. It repairs nothing,
-   * and resolves early if the log is closed. Calls must not overlap.
+   * Slowly reads all sealed segments once, and resolves with the damage that it found. The next `compact`
+   * rewrites a damaged segment if it can. Resolves early if the log is closed. Calls must not overlap.
    */
   scrub(): Promise<LogDamagedError[]>;
 }
@@ -62,6 +66,8 @@ export interface LogRetention {
 }
 
 const SEGMENT_BYTES = 64 << 20;
+const VERIFY_BYTES = 1 << 20;
+
 /**
  * Opens the embedded log in a folder, and recovers from any crash. All partitions of a node share one stream
  * of segment files. Everything that arrives during one sync goes out in the next write and sync: see
@@ -73,13 +79,53 @@ const SEGMENT_BYTES = 64 << 20;
  * cannot be read, LogVersionError if a newer version wrote it.
  */
 export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
+  const unlock = await lockFolder(options);
+  try {
+    return await SegmentLog.open(options, unlock);
+  } catch (error) {
+    await unlock();
+    throw inFolder(error, options.directory);
+  }
+}
+
+/**
+ * Replaces a closed log by a new one that `fill` writes. The old segments stay as they are until the new log
+ * has been read back, and are then set aside. Returns their new names.
+ * @throws LogLockedError, and what `fill` throws.
+ */
+export async function replaceFileLog(
+  options: FileLogOptions,
+  fill: (log: Log) => Promise<void>,
+): Promise<string[]> {
   const { disk, directory } = options;
+  const unlock = await lockFolder(options);
+  const withNew = async (work: (log: Log) => Promise<void>) => {
+    const log = await SegmentLog.open({ ...options, disk: replacementDisk(disk) }, async () => undefined);
+    await work(log).finally(() => log.close());
+  };
+  try {
+    await withNew(fill);
+    await withNew(async (log) => {
+      for (const partition of log.partitions())
+        for (let lsn = log.head(partition); lsn <= log.tail(partition); )
+          lsn += (await log.read(partition, lsn, VERIFY_BYTES)).length;
+    });
+    return await commitReplacement(disk, directory);
+  } finally {
+    await unlock();
+  }
+}
+
+/** Locks the folder, and clears up what a crash has left unfinished. Returns the function that unlocks it. */
+async function lockFolder({ disk, directory }: FileLogOptions): Promise<() => Promise<void>> {
   await disk.makeDirectory(directory, 'owner');
   const unlock = await disk.lock(`${directory}/lock`);
   if (unlock === undefined) throw new LogLockedError(directory);
   try {
-    await removeUnfinished(disk, directory, await disk.list(directory));
-    return await SegmentLog.open(options, unlock);
+    const names = await disk.list(directory);
+    await removeUnfinished(disk, directory, names);
+    await settleReplacement(disk, directory, names);
+    return unlock;
   } catch (error) {
     await unlock();
     throw error;
@@ -88,7 +134,8 @@ export async function openFileLog(options: FileLogOptions): Promise<FileLog> {
 
 /** Whether the folder holds a log, so that `openFileLog` would not create a new one. */
 export async function hasFileLog(disk: Disk, directory: string): Promise<boolean> {
-  return (await disk.list(directory)).some((name) => segmentNumber(name) !== undefined);
+  const names = await disk.list(directory);
+  return isReplacing(names) || names.some((name) => segmentNumber(name) !== undefined);
 }
 
 /** The recovered state from which a log is constructed. */
@@ -115,6 +162,7 @@ class SegmentLog implements FileLog {
   readonly #commits: GroupCommit;
   readonly #scrub: Scrub;
   readonly #compaction: Compaction;
+  readonly #confirmations: Confirmations | undefined;
   #compacting: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
@@ -152,8 +200,14 @@ class SegmentLog implements FileLog {
       onSealFailed: (reason) => this.#commits.fail(reason),
     });
     this.#reader = new StreamReader({ ...options, files: this.#files, cache, segments: this.#writer });
+    if (options.confirmAfterMs !== undefined) {
+      this.#confirmations = new Confirmations(options.runtime, table, options.confirmAfterMs, (record) => {
+        // A failure of the log is reported through `failed`.
+        this.#commits.write(record).catch(() => undefined);
+      });
+    }
     this.#commits = new GroupCommit(table, options.runtime, {
-      commit: (records) => this.#writer.commit(records),
+      commit: (records) => this.#writer.commit(this.#confirmations?.complete(records) ?? records),
       onNote: ({ kind, lsn }) => {
         if (kind === FrameKind.discard) this.#writer.remove(lsn);
       },
@@ -242,8 +296,9 @@ class SegmentLog implements FileLog {
     };
   }
 
-  scrub(): Promise<LogDamagedError[]> {
-    return this.#scrub.run([...this.#writer.sealed]);
+  async scrub(): Promise<LogDamagedError[]> {
+    const found = await this.#scrub.run([...this.#writer.sealed]);
+    return found.map((damage) => inFolder(damage, this.#options.directory));
   }
 
   close(): Promise<void> {
@@ -253,8 +308,9 @@ class SegmentLog implements FileLog {
 
   async #finish(): Promise<void> {
     this.#scrub.stop();
+    this.#confirmations?.stop();
     // End with a `close` group, so that damage to the last real group is never mistaken for a torn tail.
-    await this.#commits.finish({ kind: FrameKind.close, partition: 0, lsn: 0 });
+    await this.#commits.finish(CLOSING_RECORD);
     await this.#compacting?.catch(() => undefined);
     this.#files.close();
     // A failed disk may fail again here, but no acknowledged write depends on these calls.

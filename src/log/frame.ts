@@ -26,7 +26,7 @@ export const FrameKind = {
   discard: 5,
   /** The heads and tails of all partitions, and the list of older segments. It opens every segment. */
   checkpoint: 6,
-  /** The log was closed cleanly with this group. */
+  /** The groups before this one are durable. A payload has their heads and tails; see confirmation.ts. */
   close: 7,
   /** The partition's entries are discarded, and its next entry follows the LSN. */
   start: 8,

@@ -12,6 +12,8 @@
  *   leader and renews the current leader's lease. `objects` moves old batches and checkpoints to S3.
  * - `memory-log.ts` serves the simulator, which can cut its power during a sync.
  *
+ * `mirrored-log.ts` keeps a small file log twice. `survey.ts` reads what is left of a damaged one.
+ *
  * A `BlobStore` beside the log holds the checkpoints that stand in for trimmed entries.
  * `encryption` wraps an engine or a `BlobStore`, so that nothing leaves the node readable.
  *
@@ -35,7 +37,7 @@ export { type Cipher, type EncryptionKeyError, type Keyring, MissingKeyError } f
 export { SealedBlobs } from './encryption/sealed-blobs.ts';
 export { SealedEngine, type StreamEncryption } from './encryption/sealed-engine.ts';
 export { TemporaryKey } from './encryption/temporary-key.ts';
-export { type FileLog, hasFileLog, openFileLog } from './file-log.ts';
+export { type FileLog, type FileLogOptions, hasFileLog, openFileLog, replaceFileLog } from './file-log.ts';
 export type { Batch } from './log.ts';
 export {
   ENTRY_BYTES_MAX,
@@ -47,6 +49,7 @@ export {
   LogVersionError,
   type Lsn,
   type PartitionNumber,
+  SegmentDamagedError,
 } from './log.ts';
 export {
   createMemoryLog,
@@ -54,6 +57,7 @@ export {
   type MemoryMedium,
   type UnsyncedFate,
 } from './memory-log.ts';
+export { CopiesDifferError, openMirroredLog } from './mirrored-log.ts';
 export { ObjectEngine } from './objects/object-engine.ts';
 export { ObjectReader } from './objects/object-reader.ts';
 export { lacksStore, ObjectOutageError, type ObjectRows } from './objects/object-rows.ts';
@@ -83,3 +87,4 @@ export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
 export { StandbyLog } from './remote/standby-log.ts';
 export { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';
+export { LogSurvey, type ReadableLog } from './survey.ts';

@@ -30,6 +30,11 @@ export class LogDamagedError extends Error {
   override name = 'LogDamagedError';
 }
 
+/** Damage in the files of a log, as opposed to entries or checkpoints that do not fit together. */
+export class SegmentDamagedError extends LogDamagedError {
+  override name = 'SegmentDamagedError';
+}
+
 /** A newer version of this program wrote the log, and this one cannot read it. Nothing was changed. */
 export class LogVersionError extends Error {
   override name = 'LogVersionError';

@@ -63,6 +63,10 @@ export class PartitionTable {
     return this.#dropped.has(number);
   }
 
+  dropped(): PartitionNumber[] {
+    return [...this.#dropped];
+  }
+
   /** The state of a partition, created if it is new. */
   obtain(number: PartitionNumber): PartitionState {
     let state = this.#states.get(number);

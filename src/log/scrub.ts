@@ -30,6 +30,7 @@ export class Scrub {
     for (const segment of segments) {
       const damage = await this.#check(segment);
       if (this.#isStopped) break;
+      segment.isDamaged = damage !== undefined;
       if (damage !== undefined) found.push(damage);
     }
     return found;

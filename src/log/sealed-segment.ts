@@ -47,6 +47,8 @@ export class SealedSegment {
   points: Buffer | undefined;
   /** The file is being deleted, or replaced by compaction. */
   isDiscarding = false;
+  /** The scrub has found damage, so compaction rewrites the file once it can read all retained entries. */
+  isDamaged = false;
   readonly #rows: Buffer;
   /** All rows before this one are fully trimmed, and stay so because heads only rise. */
   #oldestWanted = 0;

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib';
 import type { DiskFile } from '../runtime/index.ts';
 import { MARK_BYTES, type SegmentMark } from './frame.ts';
-import { LogDamagedError, LogVersionError } from './log.ts';
+import { LogDamagedError, LogVersionError, SegmentDamagedError } from './log.ts';
 import type { SegmentExtent } from './segment-footer.ts';
 
 /**
@@ -108,6 +108,12 @@ export function segmentPath(directory: string, number: number): string {
 export function segmentNumber(name: string): number | undefined {
   const match = /^(\d{12})\.segment$/.exec(name);
   return match === null ? undefined : Number(match[1]);
+}
+
+/** Adds the log's folder to a damage error. Returns any other error as it is. */
+export function inFolder<E>(error: E, directory: string): E | LogDamagedError {
+  if (!(error instanceof LogDamagedError)) return error;
+  return new SegmentDamagedError(`${error.message} (in ${directory})`, { cause: error });
 }
 
 /** Every damage error names the file and the offset, for the operator who must inspect it. */

@@ -26,7 +26,7 @@ import { collectRows } from './replay.ts';
 import { findEntry, lastPointAt, listedPoints, type Points, type SealedSegment } from './sealed-segment.ts';
 import type { SegmentFiles } from './segment-files.ts';
 import { encodeFooter } from './segment-footer.ts';
-import { damage, segmentName } from './segment-header.ts';
+import { damage, inFolder, segmentName } from './segment-header.ts';
 import type { StreamWriter } from './stream-writer.ts';
 import type { TailCache } from './tail-cache.ts';
 
@@ -77,6 +77,7 @@ interface ReadBatch {
 
 /** Reads one partition's entries from the stream that all partitions share. */
 export class StreamReader {
+  readonly #directory: string;
   readonly #files: SegmentFiles;
   readonly #cache: TailCache;
   readonly #segments: Pick<StreamWriter, 'sealed' | 'active'>;
@@ -86,12 +87,14 @@ export class StreamReader {
   #replacements = 0;
 
   constructor(parts: {
+    directory: string;
     files: SegmentFiles;
     cache: TailCache;
     segments: Pick<StreamWriter, 'sealed' | 'active'>;
     runtime: Pick<Runtime, 'soon' | 'monotonicMs' | 'slices'>;
   }) {
     this.#scheduler = new CooperativeScheduler(parts.runtime);
+    this.#directory = parts.directory;
     this.#files = parts.files;
     this.#cache = parts.cache;
     this.#segments = parts.segments;
@@ -122,7 +125,7 @@ export class StreamReader {
         await this.#replacing;
         if (replacements !== this.#replacements) continue;
         // A trim may have deleted the file during the read. The entries found before that are still valid.
-        if (harvest.next >= state.head) throw error;
+        if (harvest.next >= state.head) throw inFolder(error, this.#directory);
         if (harvest.entries.length === 0) throw new RangeError(`entry ${harvest.next} is trimmed`);
         break;
       }
