@@ -3,7 +3,7 @@ import { CLIENT_OPTIONS, environment, FAULT_OPTIONS, flagOf, readFlags } from '.
 import { carryOut, type Order } from './order.ts';
 import { refuse, type Terminal } from './terminal.ts';
 
-type FaultField = Exclude<keyof typeof FAULT_OPTIONS, 'all' | 'timeoutMs'>;
+type FaultField = Exclude<keyof typeof FAULT_OPTIONS, 'all' | 'timeoutMs' | 'force'>;
 
 /** The required and optional flags of each kind of fault. */
 const KINDS: Readonly<
@@ -46,6 +46,7 @@ function readOrder(
 ): Order | undefined {
   const [action, subject, ...rest] = words;
   if (rest.length > 0) problems.push(`unexpected argument '${rest[0]}'; names with spaces need quotes`);
+  if (values.force && action !== 'wipe') problems.push('only fault wipe takes --force');
   if (action === 'list') return { method: 'GET', path: '/faults', tell: describeList };
   if (action === 'add') return readAddition(subject, values, problems);
   if (action === 'remove') {
@@ -68,7 +69,7 @@ function readOrder(
     return {
       method: 'POST',
       path: `/faults/${action}`,
-      body: { region },
+      body: { region, ...(values.force && { force: true }) },
       tell: () => [`${action} ${region}: done`],
     };
   }
@@ -93,7 +94,7 @@ function readAddition(
   }
   const body: Record<string, unknown> = { kind };
   for (const field of Object.keys(FAULT_OPTIONS) as (keyof typeof FAULT_OPTIONS)[]) {
-    if (field === 'all' || field === 'timeoutMs') continue;
+    if (field === 'all' || field === 'timeoutMs' || field === 'force') continue;
     const value = values[field];
     const isRequired = fields.required.includes(field);
     if (value === undefined && isRequired) problems.push(`fault add ${kind} needs ${flagOf(field)}`);

@@ -37,6 +37,7 @@ const LOADERS = new Map<string, () => Promise<Run>>([
   ['shards', async () => (await import('./shard-command.ts')).shards],
   ['backup', async () => (await import('./backup-commands.ts')).backup],
   ['restore', async () => (await import('./backup-commands.ts')).restore],
+  ['salvage', async () => (await import('./salvage-command.ts')).salvage],
   ['cluster', async () => (await import('./cluster-command.ts')).cluster],
   ['node', async () => (await import('./cluster-command.ts')).node],
 ]);

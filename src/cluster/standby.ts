@@ -209,6 +209,7 @@ export class Standby {
     await extendChangeIndex({
       store,
       partition,
+      log: partition.history.log,
       snapshot,
       stable,
       turn,

@@ -61,3 +61,9 @@ export const RESTORE_OPTIONS = {
   ...CLIENT_OPTIONS,
   key: OPTIONS.key,
 } as const satisfies OptionTable;
+
+/** What `orrery salvage` takes. */
+export const SALVAGE_OPTIONS = {
+  data: { ...OPTIONS.data, help: 'The data directory. No server may be running on it.' },
+  json: CLIENT_OPTIONS.json,
+} as const satisfies OptionTable;

@@ -1,5 +1,5 @@
 /** Every command of `orrery`. Each `--help` and docs/reference/configuration.md are made from this table. */
-import { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
+import { BACKUP_OPTIONS, RESTORE_OPTIONS, SALVAGE_OPTIONS } from './backup-options.ts';
 import { CREDENTIALS_OPTIONS, INIT_OPTIONS, NODE_OPTIONS, UP_OPTIONS } from './cluster-options.ts';
 import {
   FAULT_OPTIONS,
@@ -196,6 +196,13 @@ export const COMMANDS: readonly Command[] = [
     usage: [['orrery restore (DATABASE[/CONTAINER] | --data NEW | --list) --from DIR [--at TIME] [flags]']],
     example: 'orrery restore shop/orders --from ./backups --at 2027-01-05T10:00:00Z',
     options: RESTORE_OPTIONS,
+  },
+  {
+    name: 'salvage',
+    summary: 'Keep what is intact in a damaged data directory, and list what is not.',
+    usage: [['orrery salvage [--data DIR] [flags]']],
+    example: 'orrery salvage --data ./.orrery',
+    options: SALVAGE_OPTIONS,
   },
   {
     name: 'cluster up',

@@ -130,6 +130,12 @@ export const FAULT_OPTIONS = {
     help: 'How long quiesce waits; 30000 unless given.',
   },
   all: { type: 'switch', default: false, variable: false, help: 'Remove every fault.' },
+  force: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Wipe a region although no other has its data.',
+  },
 } as const satisfies OptionTable;
 
 export const REPORT_OPTIONS = {

@@ -10,7 +10,7 @@
 
 export { remoteClientsOf } from './access-options.ts';
 export type { ApiPort } from './api-options.ts';
-export { BACKUP_OPTIONS, RESTORE_OPTIONS } from './backup-options.ts';
+export { BACKUP_OPTIONS, RESTORE_OPTIONS, SALVAGE_OPTIONS } from './backup-options.ts';
 export {
   type ClusterFlags,
   CREDENTIALS_OPTIONS,

@@ -25,6 +25,10 @@ beforeEach(async () => {
   accountLog = createMemoryLog({ runtime });
   fatal = [];
   lines = [];
+  await openDeployment();
+});
+
+async function openDeployment() {
   const initial = initialAccountState({
     id: 'tested',
     tokenSecret: 'secret',
@@ -49,7 +53,8 @@ beforeEach(async () => {
     onFatal: (reason) => fatal.push(reason),
   });
   await deployment.open();
-});
+}
+
 afterEach(async () => {
   await deployment.close();
   await accountLog.close();
@@ -225,12 +230,19 @@ describe('a region', () => {
     await left.close();
   });
 
-  test('with damage in an unread part of its log reports it, and still serves', async () => {
+  test('with damage in an unread part of its log reports it, serves, and replaces the segment', async () => {
+    const container = { id: 'c', partitionKey: { paths: ['/pk'], kind: 'Hash', version: 2 } };
+    await ask('One', 'POST', '/dbs', { body: { id: 'd' } });
+    await ask('One', 'POST', '/dbs/d/colls', { body: container });
+    const headers = { 'x-ms-documentdb-partitionkey': '["p"]' };
+    for (let n = 0; n < 6; n++) {
+      const body = { id: `i${n}`, pk: 'p', filler: String(n).repeat(1 << 20) };
+      expect(await ask('One', 'POST', '/dbs/d/colls/c/docs', { headers, body })).toBe(201);
+    }
+    await deployment.close();
+    await openDeployment();
     await deployment.kill('One');
     const directory = join(folder, 'One', 'log');
-    const log = await openFileLog({ runtime, disk: createNodeDisk(), directory });
-    for (let tail = 0; tail < 6; ) tail = await log.append(1_000_000, tail, [Buffer.alloc(1 << 20, 'x')]);
-    await log.close();
     const [first = ''] = (await readdir(directory)).filter((name) => name.endsWith('.segment')).sort();
     const file = await open(join(directory, first), 'r+');
     await file.write('!', 2 << 20);
@@ -238,9 +250,10 @@ describe('a region', () => {
     await deployment.start('One');
     await expect
       .poll(() => lines.join('\n'), { timeout: 10_000 })
-      .toContain('It serves, but cannot replicate');
+      .toContain('the log begins at a checkpoint');
     expect(lines.join('\n')).toContain(`region One: log segment ${first} is damaged at offset`);
-    expect(await statusOf('One')).toBe(401);
+    expect(await ask('One', 'GET', '/dbs/d/colls/c/docs/i1', { headers })).toBe(200);
+    await expect.poll(() => readdir(directory), { timeout: 10_000 }).not.toContain(first);
   });
 
   test('refuses kill and collect while it is down', async () => {

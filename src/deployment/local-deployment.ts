@@ -29,6 +29,7 @@ import {
   type LocalRegionOptions,
   marksOn,
   openUndamaged,
+  withoutPeers,
 } from '../region/index.ts';
 import type { HttpHandler } from '../runtime/index.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
@@ -216,7 +217,11 @@ export class LocalDeployment implements Deployment {
   }
 
   async start(region: string): Promise<void> {
-    await this.#member(region).open();
+    await this.#member(region)
+      .open()
+      .catch((error: unknown) => {
+        throw this.regions.length === 1 ? withoutPeers(region, error) : error;
+      });
     await waitAtMost(this.#admission.runtime, this.#admit(region));
     await this.route.settled();
   }

@@ -79,7 +79,7 @@ export type { PartitionHostOptions, PartitionRules, SplitChild } from './host/ho
 export { PartitionHost } from './host/partition-host.ts';
 export { RETIRED_VIEWS_MS } from './host/partition-lifecycle.ts';
 export { holds } from './host/split-lineage.ts';
-export { clearViews } from './host/stored-partitions.ts';
+export { clearViews, storedLsn, storedPartitions } from './host/stored-partitions.ts';
 export { withComputed, withDerivedTokens } from './indexing/derived-indexers.ts';
 export { conversionPercent, coverageOfRules, rulesOfCoverage } from './indexing/index-conversion.ts';
 export { ALL_ITEMS_PATH_ID } from './indexing/index-runs.ts';
@@ -102,6 +102,7 @@ export {
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
 export type { ItemChange } from './read/recent-changes.ts';
+export { checkpointDocuments, type StoredDocument, storedDocuments } from './read/stored-documents.ts';
 export { storedItemBytes, storedItems } from './read/stored-items.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {

@@ -310,7 +310,7 @@ describe('one region', () => {
     expect((await node.scan()).items).toHaveLength(200);
   });
 
-  test('a store ahead of its log is thrown away', async () => {
+  test('a store ahead of its log is refused, and kept', async () => {
     const node = await Node.open(1);
     const other = await Node.open(1);
     for (let i = 0; i < 20; i++) await node.put(`a${i}`, { v: i });
@@ -319,9 +319,9 @@ describe('one region', () => {
     await node.crash();
     await other.crash();
     other.state = node.state;
-    await other.start();
-    expect((await other.scan()).items).toEqual([{ id: 'a0', v: 'other' }]);
+    await expect(other.start()).rejects.toThrow('the log ends at entry 1, but the store has 20');
     await node.start();
+    expect(node.partition.stored.position.itemCount).toBe(20);
   });
 });
 

@@ -35,9 +35,15 @@ export type { PartsQuestion, ShardLinks } from './part-arrivals.ts';
 export { API_LOADERS, INTERPRETERS } from './protocols.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
-export { damageReport, openUndamaged, RegionDamagedError, regionDamage } from './region-damage.ts';
 export {
-  checkpointFolder,
+  damageReport,
+  openUndamaged,
+  RegionDamagedError,
+  regionDamage,
+  withoutPeers,
+} from './region-damage.ts';
+export {
+  type LogRepairOptions,
   openRegionLog,
   openRegionStore,
   type StoreMemory,
@@ -48,9 +54,11 @@ export type { RegionMedia } from './region-media.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
 export { loadItems } from './restore/load-items.ts';
 export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';
+export { type Loss, salvage } from './salvage/salvage.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
 export {
+  checkpointFolder,
   DataDirectory,
   DataDirectoryError,
   type RegionPaths,

@@ -5,8 +5,8 @@
  * because that loses the writes that no other region has.
  *
  * A failed sync or assertion still ends the process, because the extent of the damage is unknown. So does a
- * log of a newer format: the operator has started the wrong version. The scrubber only reports damage, which
- * matters only once the region has to read that segment.
+ * log of a newer format: the operator has started the wrong version. Damage that the store makes up for
+ * is repaired, and does not come here (salvage/log-rebuild.ts, storage/log-repair.ts).
  */
 import { DatabaseError } from '../errors/index.ts';
 import { LogDamagedError } from '../log/index.ts';
@@ -31,11 +31,19 @@ export function regionDamage(region: string, reason: unknown): RegionDamagedErro
   return isDamage ? new RegionDamagedError(region, reason.message, reason) : undefined;
 }
 
+/** Adds the next step to the damage of a region whose data no other region has. Returns any other error. */
+export function withoutPeers(region: string, error: unknown): unknown {
+  const damage = regionDamage(region, error);
+  const step = 'Restore a backup, or stop the server and run orrery salvage to keep what is intact';
+  return damage === undefined ? error : new RegionDamagedError(region, `${damage.finding}. ${step}`, damage);
+}
+
 /** The log line that tells the operator how to recover. */
 export function damageReport(region: string, finding: string): string {
   return (
     `region ${region} stays down: ${finding}. The other regions serve. Do not restore its files. ` +
-    `Run orrery fault wipe "${region}", then orrery fault start "${region}"`
+    `Run orrery fault wipe "${region}", then orrery fault start "${region}". To keep the writes that only ` +
+    'this region has, stop the server and run orrery salvage instead'
   );
 }
 
@@ -57,7 +65,7 @@ export async function openUndamaged(
     }
   });
   await Promise.all(opening);
-  const [first] = damages.values();
-  if (first !== undefined && damages.size === regions.length) throw first;
+  const [first] = damages;
+  if (first !== undefined && damages.size === regions.length) throw withoutPeers(...first);
   return damages;
 }

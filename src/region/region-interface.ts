@@ -21,7 +21,9 @@ export interface Region {
   readonly engine: Engine;
   /** The host's runtime, with the wall clock corrected to stay close to those of the other regions. */
   readonly runtime: Runtime;
-  readonly storage: Pick<RegionStorage, 'backup' | 'holdLog' | 'scrub' | 'serveCopy' | 'tally'> | undefined;
+  readonly storage:
+    | Pick<RegionStorage, 'backup' | 'holdLog' | 'repairLog' | 'scrub' | 'serveCopy' | 'tally'>
+    | undefined;
   readonly partitions: PartitionTable;
   /** The bound addresses, with their actual ports. */
   readonly addresses: RegionAddresses;

@@ -2,16 +2,17 @@
 import { createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type SerialQueue } from '../base/index.ts';
 import { guardDefinitions, RequestForwarder, type UnservedRequests } from '../engine/index.ts';
-import type { LogDamagedError } from '../log/index.ts';
+import { SegmentDamagedError } from '../log/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';
 import { type Store, StoreFailedError, setStoreAside } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
+import { demandOneHistory } from './forgotten-partitions.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import { openRegion } from './region.ts';
 import { RegionApis } from './region-apis.ts';
 import { type RegionDamagedError, regionDamage } from './region-damage.ts';
-import { openRegionDisk, openRegionStore } from './region-disk.ts';
+import { openRegionDisk, openRegionStore, rebuildOwnLog } from './region-disk.ts';
 import type { RegionGate } from './region-gate.ts';
 import type { Region } from './region-interface.ts';
 import type { RegionDisk } from './region-media.ts';
@@ -88,6 +89,16 @@ export class RegionOpener {
   }
 
   async #begin(remedy: StoreRemedy): Promise<void> {
+    try {
+      await this.#beginOnce(remedy);
+    } catch (error) {
+      if (!(error instanceof SegmentDamagedError) || this.#options.media !== undefined) throw error;
+      await rebuildOwnLog(this.#options, error);
+      await this.#beginOnce('reopen');
+    }
+  }
+
+  async #beginOnce(remedy: StoreRemedy): Promise<void> {
     const files = await openRegionDisk(this.#options);
     try {
       await this.#spillFolder.clear();
@@ -112,6 +123,7 @@ export class RegionOpener {
       else if (!isOver()) this.#failed(open, reason);
     };
     try {
+      await demandOneHistory({ ...this.#options, log, store, blobs: storage.blobs });
       const region = await openRegion({
         ...this.#options,
         log,
@@ -133,7 +145,7 @@ export class RegionOpener {
       const scrub = new Scrubber({
         runtime: this.#options.runtime,
         log,
-        onLogDamage: (damage) => this.#warnOfRot(damage),
+        onLogDamage: (damage) => void region.storage?.repairLog(damage),
         checkpoints: region.storage,
         store: store.files,
         onError: (error) =>
@@ -149,12 +161,10 @@ export class RegionOpener {
     }
   }
 
-  /** Damage that only the scrub has found is no reason to stop serving. */
-  #warnOfRot({ message }: LogDamagedError): void {
-    this.#options.logger.warn(
-      `region ${this.#options.region}: ${message}. It serves, but cannot replicate that part of its log. ` +
-        'Wipe and start it once the other regions have all its writes',
-    );
+  /** A request has failed on a damaged part of the log. */
+  #meetDamage(region: Region, damage: SegmentDamagedError): void {
+    this.#options.logger.error(`region ${this.#options.region}: a request has failed: ${damage.message}`);
+    void region.storage?.repairLog(damage);
   }
 
   #createApis(region: Region, fail: (reason: unknown) => void, isOver: () => boolean) {
@@ -174,6 +184,7 @@ export class RegionOpener {
       onFault: (error: unknown) => {
         if (isOver()) return;
         if (error instanceof StoreFailedError || error instanceof AssertionError) fail(error);
+        else if (error instanceof SegmentDamagedError) this.#meetDamage(region, error);
         else this.#options.logger.error(`region ${this.#options.region}: ${stackOf(error)}`);
       },
     };

@@ -74,8 +74,8 @@ export interface ServerConsole {
 
 /**
  * Starts a server, and resolves when it can answer its first request.
- * @throws DataDirectoryError; LogDamagedError for the account directory's log; RegionDamagedError when no
- *   region can be used; and errors of listening, such as EADDRINUSE.
+ * @throws DataDirectoryError, also for a damaged account; RegionDamagedError when no region can be used; and
+ *   errors of listening, such as EADDRINUSE.
  */
 export async function startServer(options: StartOptions, terminal: ServerConsole): Promise<RunningServer> {
   const { encryptionKeyFile } = options.settings;
@@ -170,14 +170,15 @@ class Server {
   async #openAccount(): Promise<OpenAccount> {
     const { runtime, disk, data, tenant } = this.#around;
     const { key, isolation, allowFaults, requireSignIn, settings } = this.#options;
-    const accountLog = await data.openAccount(runtime, this.#space.disk);
+    const { logger, seed } = this.#around.terminal;
+    const warn = (line: string) => logger.warn(line);
+    const accountLog = await data.openAccount(runtime, { disk: this.#space.disk, warn });
     const directory = await this.#openDirectory(accountLog);
     this.#directory = directory;
     if (tenant === undefined) this.#around.terminal.limitMemory?.(directory.state);
     if (this.#options.data !== undefined)
       this.#lifetime.onClose(new DiskReserve(disk, data.path).keep(runtime));
     const access = new AccountAccess({ ...this.#options, runtime, directory, keys: { primary: key } });
-    const { logger, seed } = this.#around.terminal;
     const storage = { disk, directory: data.tls, nowMs: runtime.nowMs(), logger };
     const certificates = tenant?.certificates ?? (await loadTls(this.#options, storage));
     const { certificate: tls, trusted } = certificates;

@@ -45,7 +45,8 @@ test('a server without a log refuses to start, and has everything once the log i
   await fill(flags);
   for (const folders of [['regions/A/log'], ['regions'], ['regions/A/log', 'account/known-logs']])
     expect(await refusalWithout(folders, flags)).toContain(`the log in ${own.data}/regions/A/log is missing`);
-  expect(await refusalWithout(['account'], flags)).toContain(`log in ${own.data}/account is missing`);
+  const said = await refusalWithout(['account', 'account-copy'], flags);
+  expect(said).toContain(`log in ${own.data}/account is missing`);
   await expectKept(flags);
 });
 

@@ -100,7 +100,7 @@ describe('the store is only a view', () => {
 });
 
 describe('a log that is damaged in the middle', () => {
-  /** Overwrites bytes amid the items of a region, of which many more follow; gives segment and size. */
+  /** Overwrites bytes amid the items of a region, of which many more follow, and deletes its store. */
   async function damage(region: string): Promise<{ path: string; segment: string; size: number }> {
     const folder = join(own.data, 'regions', region, 'log');
     const segment = (await readdir(folder)).filter((name) => name !== 'lock').sort()[0] ?? '';
@@ -110,6 +110,7 @@ describe('a log that is damaged in the middle', () => {
     const offset = buffer.subarray(0, bytesRead).indexOf('"i40"') + 2;
     await file.write(Buffer.from('!'), 0, 1, offset);
     await file.close();
+    await rm(join(own.data, 'regions', region, 'store'), { recursive: true });
     return { path, segment, size: (await stat(path)).size };
   }
 
@@ -163,8 +164,8 @@ describe('a log that is damaged in the middle', () => {
     await expectEverywhere({ ...ready, regions: [{ name: 'One', endpoint }] }, new Set([...ids, 'later']));
   });
 
-  test('and found while the region serves takes it down alone; who was reading from it reads on elsewhere', async () => {
-    const flags = ['--regions', 'One,Two,Three'];
+  test('and found while the region serves is repaired, and a wiped region is seeded past it', async () => {
+    const flags = REGIONS;
     const first = await start(...flags);
     await first.client.makeContainer('d', 'c');
     const ids = new Set<string>();
@@ -187,13 +188,11 @@ describe('a log that is damaged in the middle', () => {
     expect(ready.down).toBeUndefined();
     for (const action of ['kill', 'wipe', 'start'])
       expect((await manage(ready, 'POST', `/faults/${action}`, { region: 'Two' })).status).toBe(200);
-    const reason = async () => String((await manage(ready, 'GET', '/readyz')).json.reason);
+    await expectEverywhere(ready, ids);
     await expect
-      .poll(reason)
-      .toMatch(/^not running: One \(log segment \d+\.segment is damaged at offset \d+/);
-    await expectEverywhere({ ...ready, regions: ready.regions.slice(1) }, ids);
-    await expect.poll(reason).not.toContain('catching up');
-    expect(server.stderr).toContain('region One stays down: log segment');
+      .poll(() => server.stderr, { timeout: 10_000 })
+      .toMatch(/region One: log segment .* log begins at/);
+    await expect.poll(async () => (await manage(ready, 'GET', '/readyz')).status).toBe(200);
   });
 
   test('in every region refuses to start, naming segment and offset', async () => {

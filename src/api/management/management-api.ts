@@ -35,6 +35,7 @@ import { parseFault, parseRegion } from './fault-body.ts';
 import { changeHome, homeRows } from './home-routes.ts';
 import { metricsText, readMetrics } from './metrics-text.ts';
 import { MONITOR_ROUTES, type MonitorCall } from './monitor-routes.ts';
+import { demandOtherCopy } from './only-copy.ts';
 import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
@@ -369,7 +370,9 @@ async function regionAction(
   request: HttpRequest,
   action: string,
 ): Promise<HttpResponse> {
-  const region = parseRegion(bodyOf(request), deployment.regions);
+  const body = bodyOf(request);
+  const region = parseRegion(body, deployment.regions);
+  if (action === 'wipe') await demandOtherCopy(deployment, region, body);
   // A region's counters are lost when it is killed, so the monitor samples them first.
   if (action === 'kill') await monitor?.refresh();
   if (action === 'kill') await deployment.kill(region);

@@ -20,6 +20,7 @@ import {
   checkpointFolder,
   type DiskSpace,
   type LogIdentity,
+  type LogRepairOptions,
   openRegionLog,
   type RegionMedia,
 } from '../../region/index.ts';
@@ -113,6 +114,7 @@ export interface FileHomeOptions {
   readonly settings?: Settings | undefined;
   /** Set in a data directory of `orrery start`, which itself records the logs that must exist. */
   readonly known?: LogIdentity;
+  readonly repair?: LogRepairOptions;
 }
 
 /**

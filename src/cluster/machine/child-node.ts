@@ -1,6 +1,12 @@
 /** The program of a node that `orrery start` runs: one shard of one region, on the server's files. */
 
-import { connectDirectory, type Directory, findRegion, servingRegions } from '../../account/index.ts';
+import {
+  connectDirectory,
+  type Directory,
+  findRegion,
+  servingRegions,
+  shardState,
+} from '../../account/index.ts';
 import { createHttpRefusal } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import { environment } from '../../config/index.ts';
@@ -16,7 +22,13 @@ import {
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
-import { DiskReserve, type LocalRegion, regionDamage, stackOf } from '../../region/index.ts';
+import {
+  DataDirectoryError,
+  DiskReserve,
+  type LocalRegion,
+  regionDamage,
+  stackOf,
+} from '../../region/index.ts';
 import {
   createNodeDisk,
   createNodeRuntime,
@@ -122,7 +134,10 @@ class ChildNode {
       shardHome() {
         const origin = findRegion(account.state, region)?.origin;
         assert(origin !== undefined, 'a node opens a shard only for a region of the account');
-        return fileHome({ ...machine, owner: address, root: paths.root, known: { paths, origin, shard } });
+        const warn = (line: string) => machine.logger.warn(`region ${region}: ${line}`, { region });
+        const repair = { paths, state: shardState(account.state, shard), warn };
+        const known = { paths, origin, shard };
+        return fileHome({ ...machine, owner: address, root: paths.root, known, repair });
       },
       memory: new NodeMemory(),
       onFatal: this.#onProblem,
@@ -226,6 +241,7 @@ class ChildNode {
   #failureOf(error: unknown): NodeFailure {
     const damage = regionDamage(this.#launch.region, error);
     if (damage !== undefined) return { kind: 'damaged', finding: damage.finding };
+    if (error instanceof DataDirectoryError) return { kind: 'failed', message: error.message };
     const { code, port } = Object(error) as { code?: string; port?: number };
     const hasCause = code !== undefined && port !== undefined;
     return { kind: 'failed', message: stackOf(error), ...(hasCause && { cause: { code, port } }) };

@@ -26,6 +26,7 @@ import {
   openUndamaged,
   RegionDamagedError,
   wipeRegion,
+  withoutPeers,
 } from '../../region/index.ts';
 import { sleep } from '../../runtime/index.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from '../../server/index.ts';
@@ -163,7 +164,9 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
   }
 
   override async start(region: string): Promise<void> {
-    await this.#begin(region);
+    await this.#begin(region).catch((error: unknown) => {
+      throw this.regions.length === 1 ? withoutPeers(region, error) : error;
+    });
     await waitAtMost(this.#options.runtime, this.#admit(region));
     await this.route.settled();
   }

@@ -17,10 +17,11 @@ import { candidateOf } from '../cache/item-cache.ts';
 import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import { decodeEntry, entrySteps, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { textKey } from '../codec/store-key.ts';
+import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
 import { isLargeEntry } from '../look-ahead/received-entries.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { loadItem } from '../read/item-loader.ts';
+import { itemOf, loadItem } from '../read/item-loader.ts';
+import type { PartitionLog } from '../write/partition-log.ts';
 import { IndexedItem } from './indexed-item.ts';
 
 const Section = { mark: 0, item: 1, write: 2, deleted: 3, end: 4 } as const;
@@ -80,7 +81,9 @@ export async function latestTimeIn(checkpoint: Checkpoint): Promise<HybridTime> 
 
 interface Extension {
   readonly store: Store;
-  readonly partition: PartitionReader;
+  readonly partition: Pick<PartitionReader, 'number' | 'holds' | 'demandOpen'>;
+  /** Undefined if the log is damaged. The items in `snapshot` then stand in for its entries. */
+  readonly log: Pick<PartitionLog, 'scan'> | undefined;
   /** The store at `last`. */
   readonly snapshot: StoreSnapshot;
   readonly last: Lsn;
@@ -105,12 +108,45 @@ type Window = Map<ItemKey, LastWrite>;
 
 /** Indexes the log up to `last`, and drops deleted items from the index. Repeatable after a crash. */
 export async function extendChangeIndex(extension: Extension): Promise<void> {
+  await (extension.log === undefined ? indexItems(extension) : indexLog(extension, extension.log));
+  await dropDeleted(extension);
+}
+
+/** Indexes the writes that make up the present version of each item. */
+async function indexItems(extension: Extension): Promise<void> {
+  const { store, partition, snapshot, last, turn } = extension;
+  const { number } = partition;
+  const markKey = keyIn(number, Section.mark);
+  let latest = timeInMark(store.get(markKey));
+  const states = { from: boundKey(number, 'k'), to: kindEnd(number, 'k') };
+  for await (const records of scanBatches(snapshot, states)) {
+    const window: Window = new Map();
+    for (const [recordKey, record] of records) {
+      await turn();
+      const key = keyText(recordKey);
+      const { state, visible } = itemOf(record, snapshot, number, key);
+      const writes = [...state.siblings, ...(visible === undefined ? [] : [visible])].flatMap(
+        ({ dot, patch, time }) => (patch?.merged ?? [dot]).map(({ origin, n }) => ({ origin, n, time })),
+      );
+      // `updateItems` takes the first write of each origin that the index lacks, so the highest goes first.
+      for (const write of writes.sort((a, b) => a.n - b.n)) {
+        const next = window.get(key);
+        window.set(key, { ...write, mayDelete: false, keptEtag: undefined, earlier: undefined, next });
+        latest = Math.max(latest, write.time);
+      }
+    }
+    await updateBatch(extension, [...window.keys()], window);
+  }
+  await store.write([{ key: markKey, value: new ByteWriter(16).uint(last).f64(latest).take() }]);
+}
+
+async function indexLog(extension: Extension, log: Pick<PartitionLog, 'scan'>): Promise<void> {
   const { store, partition, last, turn } = extension;
   const window: Window = new Map();
   let lsn = indexedLsn(store, partition.number);
   const markKey = keyIn(partition.number, Section.mark);
   let time = timeInMark(store.get(markKey));
-  for await (const entries of partition.history.log.scan(lsn + 1, last)) {
+  for await (const entries of log.scan(lsn + 1, last)) {
     for (const [place, entry] of entries.entries()) {
       if (place % ITEMS_PER_TURN === 0) await turn();
       const { changes } = isLargeEntry(entry)
@@ -134,7 +170,6 @@ export async function extendChangeIndex(extension: Extension): Promise<void> {
     partition.demandOpen();
     await store.write([{ key: markKey, value: new ByteWriter(16).uint(lsn).f64(time).take() }]);
   }
-  await dropDeleted(extension);
 }
 
 function withWrite(known: LastWrite | undefined, operation: ItemOperation): LastWrite {

@@ -200,6 +200,18 @@ export class Checkpoint implements CheckpointManifest {
     }
   }
 
+  /** The records of the chunks that are not damaged. None if the index is. */
+  async *intactChunks(): AsyncGenerator<Iterable<StoreRecord>> {
+    const unlessDamaged = (error: unknown) => {
+      if (!(error instanceof BlobDamagedError)) throw error;
+      return undefined;
+    };
+    for (const { offset } of (await this.#readIndex().catch(unlessDamaged)) ?? []) {
+      const chunk = await readBlock(this.#blobs, this.name, offset).catch(unlessDamaged);
+      if (chunk !== undefined) yield recordsIn(await this.#unpack(chunk), this.source);
+    }
+  }
+
   /** The value of one store key, whose partition number is ignored. Reads one chunk. */
   async get(key: Buffer): Promise<Buffer | undefined> {
     const suffix = key.subarray(PREFIX_BYTES);

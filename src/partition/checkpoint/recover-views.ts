@@ -3,10 +3,11 @@
  * be missing, outdated or half written after a crash. A *checkpoint* is a copy of them at one LSN, and a
  * *seed* is a checkpoint from another region that is waiting to replace the log.
  */
+import { LogDamagedError } from '../../log/index.ts';
 import { indexedLsn } from '../changes/change-index.ts';
 import { decodePosition, type Position, START } from '../codec/record.ts';
 import { positionKey } from '../codec/store-key.ts';
-import { clearViews } from '../host/stored-partitions.ts';
+import { clearViews, storedLsn } from '../host/stored-partitions.ts';
 import type { CheckpointCatalog } from './checkpoint-catalog.ts';
 import type { Checkpoint } from './checkpoint-file.ts';
 import { installSeed } from './install-seed.ts';
@@ -18,12 +19,20 @@ import { ViewsLostError } from './rebuild-sources.ts';
  * Before a partition opens, brings its views to a position from which its log can be replayed. Installs a
  * seed if there is one, and replaces missing or unusable views by the newest intact checkpoint.
  * @throws ViewsLostError when the log is trimmed and no intact checkpoint is left.
+ * @throws LogDamagedError when the log ends before the store.
  */
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
   const { log, catalog } = history;
+  const stored = storedLsn(target.store, target.number);
+  // The store takes only durable entries, so the log has lost some, and the store may be their last copy.
+  if (stored > log.tail()) {
+    throw new LogDamagedError(
+      `partition ${target.number}: the log ends at entry ${log.tail()}, but the store has ${stored}`,
+    );
+  }
   if (catalog !== undefined) await reconcile(history, catalog, target);
   const { lsn } = storedPosition(target);
-  // A store that is ahead of its log belongs to another log, or was being cleared or loaded.
+  // Only the mark of views that were being cleared or loaded is ahead of the log by now.
   if (lsn > log.tail()) await clearViews(target.store, target.number);
   const isUsable = lsn > 0 && lsn <= log.tail() && indexedLsn(target.store, target.number) >= log.head() - 1;
   if (!isUsable && !(await loadNewest(history, target)) && log.head() > 1) {

@@ -13,6 +13,7 @@ import {
 } from '../codec/store-key.ts';
 import { decodeHorizon } from '../gc/horizon.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import type { PartitionLog } from '../write/partition-log.ts';
 import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from './checkpoint-catalog.ts';
 import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
 
@@ -20,7 +21,9 @@ export interface CheckpointRequest {
   readonly runtime: Pick<Runtime, 'nowMs' | 'uuid'>;
   readonly store: Store;
   readonly catalog: CheckpointCatalog;
-  readonly partition: PartitionReader;
+  readonly partition: Pick<PartitionReader, 'number' | 'holds' | 'demandOpen'>;
+  /** Undefined if the partition's log is damaged, and the checkpoint is to replace it. */
+  readonly log: PartitionLog | undefined;
   /** The causally stable writes, determined before the partition's last flush. */
   readonly stable: VersionVector;
   /** Yields to the event loop. */

@@ -1,10 +1,19 @@
-import type { PartitionNumber } from '../../log/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { DamagedRangeError, overlaps, type Store, type StoreWrite } from '../../store/index.ts';
-import { encodePosition, START } from '../codec/record.ts';
+import { decodePosition, encodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, partitionBounds, positionKey } from '../codec/store-key.ts';
 
 /** Sorts after the keys of every partition. */
 const END = Buffer.alloc(5, 0xff);
+
+const INVALID_LSN = Number.MAX_SAFE_INTEGER;
+
+/** The last entry that a partition's views include; 0 if they are missing or incomplete. */
+export function storedLsn(store: Store, number: PartitionNumber): Lsn {
+  const stored = store.get(positionKey(number));
+  const lsn = stored === undefined ? 0 : decodePosition(stored).lsn;
+  return lsn === INVALID_LSN ? 0 : lsn;
+}
 
 /** The numbers of the partitions that have readable records in the store, in ascending order. */
 export async function storedPartitions(store: Store): Promise<PartitionNumber[]> {
@@ -58,5 +67,5 @@ function isDamaged(store: Store, number: PartitionNumber): boolean {
 
 /** Marks a partition's views as incomplete, by a position that no log has. */
 export function invalidPosition(number: PartitionNumber): StoreWrite {
-  return { key: positionKey(number), value: encodePosition({ ...START, lsn: Number.MAX_SAFE_INTEGER }) };
+  return { key: positionKey(number), value: encodePosition({ ...START, lsn: INVALID_LSN }) };
 }

@@ -166,6 +166,18 @@ export class Checkpointer {
 
   /** Checkpoints what the partition has applied by now. False when the disk has no room for that. */
   write(partition: FlushablePartition, freesSpace = false, mayPause = () => false): Promise<boolean> {
+    return this.#write(partition, { freesSpace, mayPause, readsLog: true });
+  }
+
+  /** As `write`, for a partition whose log is damaged. */
+  replaceLog(partition: FlushablePartition): Promise<boolean> {
+    return this.#write(partition, { freesSpace: true, mayPause: () => false, readsLog: false });
+  }
+
+  #write(
+    partition: FlushablePartition,
+    { freesSpace, mayPause, readsLog }: { freesSpace: boolean; mayPause: () => boolean; readsLog: boolean },
+  ): Promise<boolean> {
     const { runtime, host, space, stableIn, isStopped } = this.#context;
     this.#pending++;
     const writing = this.#queue.take(async () => {
@@ -187,7 +199,7 @@ export class Checkpointer {
         log.chunks.resume();
         if (partition.stored.position.lsn < lsn) return true;
         const turn = spreadTurn(runtime, this.#scheduler.begin(), mayPause);
-        await writeCheckpoint({ ...this.#context, partition, stable, turn });
+        await writeCheckpoint({ ...this.#context, partition, log: readsLog ? log : undefined, stable, turn });
       } catch (error) {
         if (!partition.isEnded) throw error;
       }

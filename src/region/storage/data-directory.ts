@@ -1,6 +1,14 @@
 import { createHash } from 'node:crypto';
+import { DIRECTORY_PARTITION } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
-import { type FileLog, hasFileLog, LogLockedError, openFileLog } from '../../log/index.ts';
+import {
+  CopiesDifferError,
+  hasFileLog,
+  type Log,
+  LogDamagedError,
+  LogLockedError,
+  openMirroredLog,
+} from '../../log/index.ts';
 import type { Disk, Runtime } from '../../runtime/index.ts';
 import { demandMigrationRoom } from '../../store/index.ts';
 import { DiskReserve } from './disk-reserve.ts';
@@ -11,6 +19,8 @@ import { DiskReserve } from './disk-reserve.ts';
  *   format              version of this layout
  *   account/            log of the embedded directory; its lock guards the whole data directory
  *   account/known-logs  an empty file for each log that a region has begun
+ *   account-copy/       the second copy of the account's log
+ *   salvaged/           the items that `orrery salvage` found outside any container
  *   *.reserve           space for a start and for deletions on a full disk
  *   service/            the resource provider's state and the audit log
  *   tenants/<id>/       a data directory for each further account
@@ -63,7 +73,7 @@ export class DataDirectory {
     const unlock = await disk.lock(`${path}/${RESTORING}/lock`);
     if (unlock === undefined) throw new DataDirectoryError(`another restore is writing to ${path}`);
     try {
-      for (const folder of ['account', 'regions']) await disk.removeTree(`${path}/${folder}`);
+      for (const folder of ['account', ACCOUNT_COPY, 'regions']) await disk.removeTree(`${path}/${folder}`);
       await writeFormat(disk, path, FORMAT);
       await fill(new DataDirectory(path, disk, FORMAT));
     } finally {
@@ -89,15 +99,29 @@ export class DataDirectory {
   }
 
   /**
-   * Opens the account's log, whose lock keeps other processes out of the whole directory.
-   * @throws DataDirectoryError if another process uses it, and as `openFileLog`.
+   * Opens both copies of the account's log, and repairs each from the other. Their locks keep other processes
+   * out of the whole directory.
+   * @throws DataDirectoryError if another process uses it, or the copies cannot repair each other.
    */
-  async openAccount(runtime: Runtime, disk: Disk = this.#disk): Promise<FileLog> {
+  async openAccount(runtime: Runtime, options: AccountLogOptions = {}): Promise<Log> {
+    const { disk = this.#disk, warn = () => undefined, onLoss } = options;
+    const shared = { runtime, disk, confirmAfterMs: CONFIRM_AFTER_MS };
+    const copies = [
+      { ...shared, directory: `${this.path}/account` },
+      { ...shared, directory: `${this.path}/${ACCOUNT_COPY}`, segmentBytes: COPY_SEGMENT_BYTES },
+    ] as const;
     try {
-      return await openFileLog({ runtime, disk, directory: `${this.path}/account` });
+      return await openMirroredLog({ copies, partition: DIRECTORY_PARTITION, warn, onLoss });
     } catch (error) {
-      if (!(error instanceof LogLockedError)) throw error;
-      throw new DataDirectoryError(`the data directory ${this.path} is in use by another process`);
+      if (error instanceof LogLockedError)
+        throw new DataDirectoryError(`the data directory ${this.path} is in use by another process`);
+      if (error instanceof CopiesDifferError)
+        throw new DataDirectoryError(`${error.message}. Move away the one that is not from ${this.path}`);
+      if (!(error instanceof LogDamagedError)) throw error;
+      const salvage = onLoss === undefined ? `, or run orrery salvage --data ${this.path}` : '';
+      throw new DataDirectoryError(
+        `the account cannot be read: ${error.message}. Restore a backup${salvage}`,
+      );
     }
   }
 
@@ -127,7 +151,7 @@ export class DataDirectory {
   /** Undoes a first start that has failed. Everything must be closed. The account's log goes last. */
   async discardAccount(regions: readonly string[]): Promise<void> {
     for (const name of regions) await this.#disk.removeTree(this.region(name).root);
-    await this.#disk.removeTree(`${this.path}/account`);
+    for (const folder of [ACCOUNT_COPY, 'account']) await this.#disk.removeTree(`${this.path}/${folder}`);
   }
 
   /** Deletes an ephemeral data directory. Everything in it must be closed. */
@@ -135,6 +159,18 @@ export class DataDirectory {
     await this.#disk.removeTree(this.path);
   }
 }
+
+interface AccountLogOptions {
+  readonly disk?: Disk;
+  /** See `MirroredLogOptions`. */
+  readonly warn?: (line: string) => void;
+  readonly onLoss?: (finding: string) => void;
+}
+
+const ACCOUNT_COPY = 'account-copy';
+/** Small, because a first start waits while the first segment is filled with zeros. */
+const COPY_SEGMENT_BYTES = 1 << 20;
+const CONFIRM_AFTER_MS = 100;
 
 /** The data directory cannot be used; the message is for the person who started the server. */
 export class DataDirectoryError extends Error {
@@ -144,7 +180,8 @@ export class DataDirectoryError extends Error {
 /**
  * 2: resources may have a model, and logs may be trimmed. 3: partitions may move.
  * 4: log entries may hold retry records and merging upserts. 5: the account has cluster version 2.
- * 6: it has cluster version 3, and the stores consist of runs. 7: it has cluster version 4.
+ * 6: it has cluster version 3, and the stores consist of runs. 7: it has cluster version 4, and is
+ * kept twice; logs confirm their groups.
  */
 const FORMAT = 7;
 
@@ -207,13 +244,14 @@ async function checkFormat(disk: Disk, path: string): Promise<number> {
 async function demandAccountLog(disk: Disk, path: string): Promise<void> {
   // Read first: a server that is just starting makes the account's log before any region's.
   const regions = await disk.list(`${path}/regions`);
-  if (await hasFileLog(disk, `${path}/account`)) return;
+  for (const folder of ['account', ACCOUNT_COPY]) if (await hasFileLog(disk, `${path}/${folder}`)) return;
   for (const name of regions) {
     // A file of the user's, as with `--data .`, cannot be listed.
     const entries = await disk.list(`${path}/regions/${name}`).catch((): string[] => []);
     if (!entries.some((entry) => ['log', 'store', 'checkpoints', 'shards'].includes(entry))) continue;
     throw new DataDirectoryError(
-      `the account's log in ${path}/account is missing, but ${path}/regions holds data; put the log back, ` +
+      `the account's log in ${path}/account is missing, and so is ${path}/${ACCOUNT_COPY}, but ` +
+        `${path}/regions holds data; put either back, ` +
         'restore a backup, or use an empty directory',
     );
   }
@@ -222,7 +260,7 @@ async function demandAccountLog(disk: Disk, path: string): Promise<void> {
 /** A folder that also holds the user's files, as with `--data .`, is left visible. */
 async function ignoreInGit(disk: Disk, path: string): Promise<void> {
   const names = await disk.list(path);
-  if (!names.every((name) => ['format', 'account', 'tls', 'regions'].includes(name))) return;
+  if (!names.every((name) => ['format', 'account', ACCOUNT_COPY, 'tls', 'regions'].includes(name))) return;
   const file = await disk.open(`${path}/.gitignore`, 'create');
   await file.write(0, [Buffer.from('*\n')]);
   await file.close();
@@ -243,6 +281,11 @@ export function slug(name: string): string {
 }
 
 export type RegionPaths = ReturnType<DataDirectory['region']>;
+
+/** The folder of a shard's checkpoints. */
+export function checkpointFolder(root: string): string {
+  return `${root}/checkpoints`;
+}
 
 /** The folders of a region's shard. Shard 0 has those of the region. */
 export function shardPaths(region: RegionPaths, shard: number): RegionPaths {

@@ -7,7 +7,7 @@ import type { BackupRequest, StorageStatus } from '../../api/management/index.ts
 import { assert } from '../../base/index.ts';
 import type { EngineParts } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { LogDamagedError, type PartitionNumber } from '../../log/index.ts';
+import { LogDamagedError, type PartitionNumber, SegmentDamagedError } from '../../log/index.ts';
 import type { RequiredPart } from '../../partition/index.ts';
 import {
   type Checkpoint,
@@ -25,6 +25,7 @@ import { answerBackup } from './backup-source.ts';
 import { Checkpointer } from './checkpointer.ts';
 import { diskAdmission } from './disk-admission.ts';
 import { LackingParts } from './lacking-parts.ts';
+import { LogRepair } from './log-repair.ts';
 import { type SeedRequest, SeedSource } from './seed-source.ts';
 import { Seeder, SeedsReadyError } from './seeder.ts';
 import { SkewHistory } from './skew-history.ts';
@@ -114,6 +115,7 @@ export class RegionStorage {
         onShrunk: (...shrunk) => checkpointer.noteShrunk(...shrunk),
       }),
       trimmer,
+      repair: new LogRepair(context, checkpointer),
       source,
       seeder: new Seeder(context, this.#options.network, announcer),
       parts: new LackingParts(context),
@@ -187,9 +189,19 @@ export class RegionStorage {
 
   /** Passes a failure of replication on, after preparing the rebuild that it calls for. */
   readonly onFailure = (error: unknown): void => {
-    if (!(error instanceof ViewsForgetfulError)) this.#options.onFailed(error);
+    if (error instanceof SegmentDamagedError) void this.#repairOrFail(error);
+    else if (!(error instanceof ViewsForgetfulError)) this.#options.onFailed(error);
     else if (!this.#passes.isStopped) this.#prepareRebuild(error).catch(this.#options.onFailed);
   };
+
+  /** Replaces the damaged part of the log by checkpoints. Resolves with whether that has succeeded. */
+  repairLog(damage: LogDamagedError): Promise<boolean> {
+    return this.#passes.repairLog(damage);
+  }
+
+  async #repairOrFail(damage: LogDamagedError): Promise<void> {
+    if (!this.#storage.repairsLog || !(await this.repairLog(damage))) this.#options.onFailed(damage);
+  }
 
   /** A rebuild helps only from a checkpoint that still has the merge state which the write needs. */
   async #prepareRebuild(error: ViewsForgetfulError): Promise<void> {
@@ -223,9 +235,13 @@ export class RegionStorage {
   async backup(request: BackupRequest): Promise<Buffer> {
     if (request.kind === 'list' && this.lacksParts())
       throw new DatabaseError('ServiceUnavailable', 'The region was seeded, and is still catching up.');
-    return answerBackup(this.#jobs.context, this.#jobs, request).catch((error: unknown) => {
-      if (error instanceof LogDamagedError) this.#passes.jobFailed(error);
-      throw error;
+    return answerBackup(this.#jobs.context, this.#jobs, request).catch(async (error: unknown) => {
+      if (!(error instanceof LogDamagedError)) throw error;
+      const step =
+        error instanceof SegmentDamagedError && (await this.repairLog(error))
+          ? 'A checkpoint has replaced that part of the log; back up again.'
+          : 'The region goes on serving; back up again once it has trimmed its log, or use orrery export.';
+      throw new DatabaseError('ServiceUnavailable', `The backup has met damage: ${error.message}. ${step}`);
     });
   }
 

@@ -19,6 +19,8 @@ export interface StorageOptions {
   readonly busyLogBytes?: number;
   /** Whether rounds take pauses while writes go on, because they load the database of the log. */
   readonly spreadsRounds?: boolean;
+  /** Whether damage to the log is repaired from the store: see LogRepair. Only for a log in files. */
+  readonly repairsLog?: boolean;
   /** The most log that all shards together keep for absent regions and backups, if not the default. */
   readonly logKeepBytes?: number | undefined;
   /** See `Settings`. */

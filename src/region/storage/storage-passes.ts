@@ -9,7 +9,7 @@
  * `TrimPacer` slows writers that outrun the passes.
  */
 import { AssertionError, assert } from '../../base/index.ts';
-import { LogDamagedError } from '../../log/index.ts';
+import { LogDamagedError, SegmentDamagedError } from '../../log/index.ts';
 import type { SpaceReclaimer } from '../../partition/index.ts';
 import type { Replication } from '../../replication/index.ts';
 import { type Cancel, damageMessage } from '../../runtime/index.ts';
@@ -18,6 +18,7 @@ import type { RegionOptions } from '../region-options.ts';
 import type { BackupHold } from './backup-hold.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { LackingParts, LackingPartsOptions } from './lacking-parts.ts';
+import type { LogRepair } from './log-repair.ts';
 import type { SeedSource } from './seed-source.ts';
 import { type Seeder, SeedsReadyError } from './seeder.ts';
 import type { SkewHistory } from './skew-history.ts';
@@ -47,6 +48,7 @@ export interface Jobs {
   readonly checkpointer: Checkpointer;
   readonly reclaimer: SpaceReclaimer;
   readonly trimmer: Trimmer;
+  readonly repair: LogRepair;
   readonly source: SeedSource;
   readonly seeder: Seeder;
   readonly parts: LackingParts;
@@ -211,9 +213,25 @@ export class StoragePasses {
    */
   jobFailed(error: unknown): void {
     if (this.#isStopped || error instanceof DamagedRangeError) return;
+    if (error instanceof SegmentDamagedError && this.#storage.repairsLog) {
+      void this.repairLog(error);
+      return;
+    }
     const isFatal = [StoreFailedError, LogDamagedError, AssertionError].some((kind) => error instanceof kind);
     if (isFatal) this.#options.onFailed(error);
     else this.warn(`checkpoints are delayed: ${error instanceof Error ? error.message : String(error)}`);
+  }
+
+  /** Resolves with whether the log can be read again. Never rejects. */
+  async repairLog(damage: LogDamagedError): Promise<boolean> {
+    if (this.#isStopped || !this.#storage.repairsLog) return false;
+    try {
+      return await this.#jobs.repair.run(damage);
+    } catch (error) {
+      if (error instanceof LogDamagedError) this.#options.onFailed(error);
+      else this.jobFailed(error);
+      return false;
+    }
   }
 
   warn(line: string): void {
@@ -230,6 +248,6 @@ export class StoragePasses {
 
   /** After `stop`: resolves when the last pass has ended. */
   async settled(): Promise<void> {
-    await Promise.all([this.#running, this.#compacting]);
+    await Promise.all([this.#running, this.#compacting, this.#openJobs?.repair.settled()]);
   }
 }
