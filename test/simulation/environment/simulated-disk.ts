@@ -18,6 +18,8 @@ export interface SimulatedDiskOptions {
   /** Uniform in [0, 1), from the seed of the simulation. */
   readonly random: () => number;
   readonly latency?: Latency;
+  /** Whether folders are listed, renamed and removed like files. Such changes are durable at once. */
+  readonly showsFolders?: boolean;
 }
 
 /** Shortest and longest time of each kind of call, in milliseconds. Missing ones take a turn and no time. */
@@ -97,6 +99,7 @@ export class SimulatedDisk {
   slowness = 1;
   readonly #random: () => number;
   readonly #latency: Latency;
+  readonly #showsFolders: boolean;
   #mounts: Mount[] = [];
   #locks = new Set<string>();
   #folders = new Set<string>(['.', '/']);
@@ -110,6 +113,7 @@ export class SimulatedDisk {
   constructor(options: SimulatedDiskOptions) {
     this.#random = options.random;
     this.#latency = options.latency ?? {};
+    this.#showsFolders = options.showsFolders ?? false;
   }
 
   // What the simulation does to it.
@@ -216,6 +220,16 @@ export class SimulatedDisk {
     this.#syncedNames.delete(path);
   }
 
+  /** Replaces a folder by what another disk has in it. */
+  putBack(folder: string, source: SimulatedDisk): void {
+    this.moveFolder(folder, undefined);
+    for (const [path, inode] of source.copy().#names) {
+      if (!path.startsWith(`${folder}/`)) continue;
+      this.makeFolder(dirname(path));
+      for (const names of [this.#names, this.#syncedNames]) names.set(path, inode);
+    }
+  }
+
   /** Paths of all files, sorted. */
   paths(): string[] {
     return [...this.#names.keys()].sort();
@@ -268,8 +282,26 @@ export class SimulatedDisk {
   }
 
   list(directory: string): string[] {
-    const inside = [...this.#names.keys()].filter((path) => dirname(path) === directory);
+    const all = [...this.#names.keys(), ...(this.#showsFolders ? this.#folders : [])];
+    const inside = all.filter((path) => dirname(path) === directory);
     return inside.map((path) => path.slice(directory.length + 1)).sort();
+  }
+
+  /** Renames a folder, or removes it if `to` is undefined. False if there is no such folder. */
+  moveFolder(from: string, to: string | undefined): boolean {
+    if (!this.#showsFolders || !this.#folders.has(from)) return false;
+    const isInside = (path: string) => `${path}/`.startsWith(`${from}/`);
+    for (const folder of [...this.#folders].filter(isInside)) {
+      this.syncNames(folder);
+      this.#folders.delete(folder);
+      if (to !== undefined) this.#folders.add(to + folder.slice(from.length));
+    }
+    for (const [path, inode] of [...this.#names].filter(([name]) => isInside(name))) {
+      this.lose(path);
+      if (to === undefined) continue;
+      for (const names of [this.#names, this.#syncedNames]) names.set(to + path.slice(from.length), inode);
+    }
+    return true;
   }
 
   changeName(change: NameChange): void {
@@ -403,6 +435,7 @@ class MountedDisk implements Disk {
   rename(from: string, to: string): Promise<void> {
     if (dirname(from) !== dirname(to)) throw new RangeError('files are renamed inside their folder only');
     return this.#disk.operate(this.#mount, 'rename', from, () => {
+      if (this.#disk.moveFolder(from, to)) return;
       this.#disk.lookUp(from, 'read');
       this.#disk.changeName({ kind: 'rename', path: to, from });
     });
@@ -416,6 +449,7 @@ class MountedDisk implements Disk {
 
   removeTree(directory: string): Promise<void> {
     return this.#disk.operate(this.#mount, 'remove', directory, () => {
+      this.#disk.moveFolder(directory, undefined);
       for (const path of this.#disk.paths()) {
         if (path.startsWith(`${directory}/`)) this.#disk.changeName({ kind: 'remove', path });
       }
