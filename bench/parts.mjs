@@ -15,6 +15,7 @@ import { measureClusterLatency } from './parts/cluster-latency.mjs';
 import { measureContainers } from './parts/containers.mjs';
 import { measureCreates } from './parts/creates.mjs';
 import { measureDisk } from './parts/disk.mjs';
+import { measureDiskUse } from './parts/disk-use.mjs';
 import { measureFilter } from './parts/filter.mjs';
 import { measureHalfLoad } from './parts/half-load.mjs';
 import { measureHomes } from './parts/homes.mjs';
@@ -97,6 +98,7 @@ export const TRIALS = {
   cluster: part(measureCluster, 'scale', 'baseline'),
   soak: part(measureSoak, 'minutes'),
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
+  diskUse: part(measureDiskUse, 'scale', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
   homes: timed(measureHomes, 'scale'),
   largeItems: part(measureLargeItems, 'scale', 'rows', 'baseline'),

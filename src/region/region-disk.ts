@@ -50,6 +50,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     checkpointBytes,
     repairsLog: isLogOnDisk,
     busyLogBytes: isLogOnDisk && settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
+    keepsTwoCheckpoints: !isLogOnDisk,
     spreadsRounds: !isLogOnDisk && settings?.checkpointBytes === undefined,
     logKeepBytes: settings?.logKeepBytes,
     changeHistoryMinutes: settings?.changeHistoryMinutes,

@@ -56,9 +56,12 @@ test(
     const paths = readdirSync(`${root}/checkpoints`).map((name) => `${root}/checkpoints/${name}`);
     const [newest = ''] = paths.sort((a, b) => statSync(b).mtimeMs - statSync(a).mtimeMs);
     writeFileSync(newest, readFileSync(newest).fill('!', 100, 104));
-    rmSync(`${root}/store`, { recursive: true });
     running = await startTrimming(own, own.data);
     await eventually(() => expect(running.server.stderr).toContain('Writing another'));
+    await outrun(writer, running);
+    await running.server.stop();
+    rmSync(`${root}/store`, { recursive: true });
+    running = await startTrimming(own, own.data);
     expect((await readFeed(running.client)).values).toEqual(writer.values);
     expect((await manage(running.ready, 'POST', '/split', { container: 'd/c' })).json.isDone).toBe(true);
     await outrun(writer, running);

@@ -118,9 +118,14 @@ export class CheckpointCatalog {
     }
   }
 
-  /** Bounds what was set aside of a partition. Call it once its log begins at a verified checkpoint. */
+  /** Whether a checkpoint of the partition was set aside, and no other has been verified since. */
+  awaitsReplacement(partition: PartitionNumber): boolean {
+    return this.#withSetAside.has(partition) && !this.#released.has(partition);
+  }
+
+  /** Bounds what was set aside of a partition. Call it once a checkpoint that can be its base is verified. */
   async releaseSetAside(partition: PartitionNumber): Promise<void> {
-    if (!this.#withSetAside.has(partition) || this.#released.has(partition)) return;
+    if (!this.awaitsReplacement(partition)) return;
     this.#released.add(partition);
     await releaseSetAside(this.blobs, (name) => this.#released.has(ownerOf(name)));
   }

@@ -41,6 +41,11 @@ export class Checkpointer {
     this.#growth = context.initialLogBytes ?? 0;
   }
 
+  /** How many checkpoints a partition keeps at rest. */
+  get #keptCount(): number {
+    return this.#context.keepsTwoCheckpoints ? 2 : 1;
+  }
+
   /** Makes a round due, because a checkpoint was lost. */
   hurry(): void {
     this.#growth = Number.POSITIVE_INFINITY;
@@ -53,13 +58,13 @@ export class Checkpointer {
       this.#shrunkAt.set(partition, partition.stored.position.lsn);
   }
 
-  /** Writes one of the two checkpoints that it takes to trim the log past `lsn`. */
+  /** Writes a checkpoint, until there are as many as it takes to trim the log past `lsn`. */
   async #supersede(partition: FlushablePartition, lsn: number): Promise<void> {
     const lsns = this.#context.catalog.of(partition.number).map(({ position }) => position.lsn);
     const fresh = lsns.filter((one) => one >= lsn).length;
     // While an older checkpoint awaits its trim, the trimmer would keep only one of the new ones.
     const isTrimPending = lsns.some((one) => one > partition.history.base.lsn && one < lsn);
-    if (fresh >= 2) this.#shrunkAt.delete(partition);
+    if (fresh >= this.#keptCount) this.#shrunkAt.delete(partition);
     else if (fresh === 0 || !isTrimPending) await this.write(partition);
   }
 
@@ -110,8 +115,9 @@ export class Checkpointer {
         warn(`the disk has no room for a checkpoint of partition ${partition.number}, so its log grows`);
       }
     }
-    // Carry growth over, so that a long log also triggers the second round that is needed to trim it.
-    this.#growth = changed.length === 0 ? 0 : Math.min(this.#growth - cost, this.#cost(changed));
+    // Carry growth over where a trim needs another round, so that a long log triggers that round too.
+    const needsAnother = changed.some((partition) => this.#keptCount > 1 || this.#postponed.has(partition));
+    this.#growth = needsAnother ? Math.min(this.#growth - cost, this.#cost(changed)) : 0;
   }
 
   /**
@@ -147,9 +153,9 @@ export class Checkpointer {
     return busyLogBytes > 0 && space?.hasRoomFor(ROOM_FACTOR * busyLogBytes) !== false;
   }
 
-  /** The log is trimmed to the older of two checkpoints, so an idle partition needs two at its tail. */
+  /** The log is trimmed to the oldest checkpoint that is kept, so an idle partition needs all at its tail. */
   #hasChanged({ number, durable }: FlushablePartition): boolean {
-    return (this.#context.catalog.of(number).at(-2)?.position.lsn ?? 0) < durable.lsn;
+    return (this.#context.catalog.of(number).at(-this.#keptCount)?.position.lsn ?? 0) < durable.lsn;
   }
 
   /**

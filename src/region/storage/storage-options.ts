@@ -17,6 +17,11 @@ export interface StorageOptions {
    * large new values do not postpone a round either.
    */
   readonly busyLogBytes?: number;
+  /**
+   * Whether the log stays until a second checkpoint exists. Otherwise the store is the second copy, which
+   * does not do where another node may take over without one.
+   */
+  readonly keepsTwoCheckpoints?: boolean;
   /** Whether rounds take pauses while writes go on, because they load the database of the log. */
   readonly spreadsRounds?: boolean;
   /** Whether damage to the log is repaired from the store: see LogRepair. Only for a log in files. */

@@ -34,6 +34,8 @@ export class Trimmer {
    * log.
    */
   readonly #trimmedTo = new WeakSet<Checkpoint>();
+  /** The checkpoints that were read whole before they replaced something. */
+  readonly #verified = new WeakSet<Checkpoint>();
   readonly #pinnedUntilMs = new WeakMap<Checkpoint, number>();
   /** Checkpoints that may become the base although a region lacks their writes. */
   readonly #announced = new WeakSet<Checkpoint>();
@@ -139,36 +141,57 @@ export class Trimmer {
     const { positions } = partition.durable;
     const target = this.#target(container, partition);
     const isAhead = target !== undefined && target.position.lsn > history.base.lsn;
-    if (isAhead && !this.#trimmedTo.has(target)) {
-      // The checkpoint is about to become the only copy of these entries.
+    const mustTrim = isAhead && !this.#trimmedTo.has(target);
+    // The checkpoint is about to become the only copy of these entries, beside the store.
+    if (target !== undefined && (mustTrim || this.#replacesOthers(partition, target))) {
       if (!(await catalog.verify(target))) return false;
+      this.#verified.add(target);
+      await catalog.releaseSetAside(number);
       if (this.#target(container, partition) !== target) return false;
+    }
+    if (mustTrim) {
       history.expectBase(target.position);
       await history.log.trim(target.position.lsn);
       this.#trimmedTo.add(target);
-      await catalog.releaseSetAside(number);
       if (!partition.isEnded) await positions.dropBefore(target.position.lsn, store, number);
     }
     if (this.#isUnchanged(container) && !partition.isEnded) await this.#prune(partition);
     return target !== undefined;
   }
 
+  /** Whether an unverified base is about to replace a damaged checkpoint, or another of the same LSN. */
+  #replacesOthers({ number, history }: PartitionReader, base: Checkpoint): boolean {
+    const { catalog, keepsTwoCheckpoints } = this.#context;
+    if (this.#verified.has(base)) return false;
+    if (catalog.awaitsReplacement(number)) return true;
+    const isTwin = (other: Checkpoint) => other !== base && other.position.lsn === base.position.lsn;
+    return !keepsTwoCheckpoints && history.checkpoints().some(isTwin);
+  }
+
   /**
-   * The checkpoints that could become the base, unless a reader holds the log. The newest is excluded:
-   * if one checkpoint is damaged, the other and the log must still rebuild the present state.
+   * The checkpoints to which a log may be trimmed, if nothing holds it. The newest is left out where two are
+   * kept. It is also left out while an older one is being copied, or the next round would end that copy.
    */
+  #trimmable(number: PartitionNumber): Checkpoint[] {
+    const all = this.#context.catalog.of(number);
+    const older = all.slice(0, -1);
+    return this.#context.keepsTwoCheckpoints || older.some((one) => this.#isPinned(one)) ? older : all;
+  }
+
+  #isPinned(checkpoint: Checkpoint): boolean {
+    return (this.#pinnedUntilMs.get(checkpoint) ?? 0) > this.#context.runtime.monotonicMs();
+  }
+
+  /** The checkpoints that could become the base, unless a reader holds the log. */
   #candidates(container: ContainerRecord, partition: PartitionReader): Checkpoint[] {
-    const { catalog, store } = this.#context;
+    const { store } = this.#context;
     const { number, history } = partition;
     if (!this.#isUnchanged(container) || partition.isEnded) return [];
-    return catalog
-      .of(number)
-      .slice(0, -1)
-      .filter((checkpoint) => {
-        const { lsn } = checkpoint.position;
-        if (lsn <= history.base.lsn) return lsn === history.base.lsn;
-        return this.isPastRetention(container, partition, checkpoint) && indexedLsn(store, number) >= lsn;
-      });
+    return this.#trimmable(number).filter((checkpoint) => {
+      const { lsn } = checkpoint.position;
+      if (lsn <= history.base.lsn) return lsn === history.base.lsn;
+      return this.isPastRetention(container, partition, checkpoint) && indexedLsn(store, number) >= lsn;
+    });
   }
 
   #target(container: ContainerRecord, partition: PartitionReader): Checkpoint | undefined {
@@ -233,28 +256,30 @@ export class Trimmer {
     this.limit.release(partition);
   }
 
-  /** Keeps the base, the next checkpoint to trim to, and the newest; at least two where there are two. */
+  /** Keeps the base, the next checkpoint to trim to, and the newest. */
   async #prune(partition: PartitionReader): Promise<void> {
-    const { catalog, runtime } = this.#context;
+    const { catalog } = this.#context;
     const all = catalog.of(partition.number);
     const { lsn } = partition.history.base;
     const bases = all.filter(({ position }) => position.lsn === lsn);
     const later = all.filter(
       (checkpoint) => checkpoint.position.lsn > lsn && !isFenced(partition, checkpoint),
     );
-    const kept = [...bases.slice(later.length > 0 ? -1 : -2), later[0], later.at(-1)];
+    const isAlone = bases
+      .slice(-1)
+      .some((one) => this.#verified.has(one) && !this.#context.keepsTwoCheckpoints);
+    const kept = [...bases.slice(later.length > 0 || isAlone ? -1 : -2), later[0], later.at(-1)];
     for (const checkpoint of all) {
-      const isPinned = (this.#pinnedUntilMs.get(checkpoint) ?? 0) > runtime.monotonicMs();
-      if (kept.includes(checkpoint) || (isPinned && later.includes(checkpoint))) continue;
+      if (kept.includes(checkpoint) || (this.#isPinned(checkpoint) && later.includes(checkpoint))) continue;
       await catalog.remove(checkpoint);
     }
   }
 
   #noteHolders({ container, record, partition }: ListedPartition): void {
-    const { directory, catalog, origin, reports } = this.#context;
+    const { directory, origin, reports } = this.#context;
     if (partition.isEnded) return;
     const { number, history } = partition;
-    const wanted = catalog.of(number).at(-2);
+    const wanted = this.#trimmable(number).at(-1);
     const awaited = new VersionVector(this.#announcer.own(record)?.base ?? []);
     if (wanted !== undefined && wanted.position.lsn > history.base.lsn) {
       awaited.join(wanted.position.vector);

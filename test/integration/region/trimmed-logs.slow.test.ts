@@ -11,7 +11,7 @@ const KEY = { path: PATH, partitionKey: ['p'] };
 let deployment: RegionDeployment;
 let disks: Record<string, SimulatedDisk>;
 
-async function open(options: RegionDeploymentOptions) {
+async function open(options: RegionDeploymentOptions, storage = {}) {
   disks = {};
   deployment = await RegionDeployment.open({
     regions: ['A', 'B'],
@@ -19,7 +19,7 @@ async function open(options: RegionDeploymentOptions) {
     interpose: (own, region, machine) => {
       disks[region] ??= new SimulatedDisk({ random: () => 0.5 });
       const blobs = createFileBlobStore(disks[region].mount(machine), 'checkpoints');
-      return { ...own, storage: { blobs, checkpointBytes: 1 } };
+      return { ...own, storage: { blobs, checkpointBytes: 1, ...storage } };
     },
   });
 }
@@ -191,10 +191,68 @@ test('lost checkpoints are written again from the store', async () => {
   }
 });
 
+const checkpointsOf = (region) => disks[region].paths().filter((path) => path.endsWith('.checkpoint'));
+
+/** Leaves a partition at rest, after enough writes for two rounds. */
+async function rest() {
+  await deployment.until(Promise.all(Array.from({ length: 50 }, (_, n) => deployment.write('A', 'x', n))));
+  await deployment.run(20_000);
+}
+
+test.each([
+  [1, false],
+  [2, true],
+])('a partition at rest has no log, and keeps %i of its checkpoints', async (count, keepsTwoCheckpoints) => {
+  await open({}, { keepsTwoCheckpoints });
+  await rest();
+  await rest();
+  for (const region of ['A', 'B']) {
+    expect(checkpointsOf(region)).toHaveLength(count);
+    expect(trimmed(region)).toBe(100);
+  }
+});
+
+test('the older checkpoint stays while a region lacks the newer, or while it is being copied', async () => {
+  await open({});
+  await rest();
+  deployment.isolate('B');
+  await rest();
+  expect([checkpointsOf('A').length, trimmed('A')]).toEqual([2, 50]);
+  const name = checkpointsOf('A')
+    .find((path) => path.includes('-50-'))
+    .slice('checkpoints/'.length);
+  const { storage } = deployment.region('A');
+  await deployment.until(storage.onTransfer({ kind: 'read', name, offset: 0 }));
+  deployment.heal();
+  await deployment.run(30_000);
+  expect([checkpointsOf('A').length, trimmed('A')]).toEqual([2, 50]);
+  await deployment.run(40_000);
+  expect([checkpointsOf('A').length, trimmed('A')]).toEqual([1, 100]);
+});
+
+test.each([0, 1])('of two equal checkpoints, the one that stays is intact (damaged: %i)', async (damaged) => {
+  const storage = { keepsTwoCheckpoints: true };
+  await open({}, storage);
+  await rest();
+  deployment.crash('A');
+  disks.A.flipBit(checkpointsOf('A')[damaged], 20, 1);
+  storage.keepsTwoCheckpoints = false;
+  await deployment.start('A');
+  await deployment.run(5_000);
+  expect(checkpointsOf('A')).toHaveLength(1);
+  deployment.crash('A');
+  deployment.loseStore('A');
+  await deployment.start('A');
+  expect(await deployment.until(deployment.read('A', 'x', { consistency: 'Eventual' }))).toBe(49);
+});
+
 /** The formats in the trailers of a region's checkpoints. */
 function formatsIn(region) {
-  const paths = disks[region].paths().filter((path) => path.endsWith('.checkpoint'));
-  return [...new Set(paths.map((path) => disks[region].contents(path).subarray(-8).readUInt16BE(0)))];
+  return [
+    ...new Set(
+      checkpointsOf(region).map((path) => disks[region].contents(path).subarray(-8).readUInt16BE(0)),
+    ),
+  ];
 }
 
 test('checkpoints are compressed, and a store is rebuilt from them', async () => {

@@ -53,7 +53,7 @@ export class SimulatedStorage {
   }
 
   mount(region: string, machine: SimulatedMachine, log: Log): Pick<RegionOptions, 'log' | 'storage'> {
-    const { checkpointBytes, logKeepBytes } = this.#swarm;
+    const { checkpointBytes, logKeepBytes, keepsTwoCheckpoints } = this.#swarm;
     if (checkpointBytes === 0) return { log };
     const blobs = this.#media.blobs(region, machine);
     const rename = async (from: string, to: string) => {
@@ -76,7 +76,7 @@ export class SimulatedStorage {
     };
     return {
       log: wrapped(log, { trim, startAt }),
-      storage: { blobs: { ...blobs, rename, sync }, checkpointBytes, logKeepBytes },
+      storage: { blobs: { ...blobs, rename, sync }, checkpointBytes, logKeepBytes, keepsTwoCheckpoints },
     };
   }
 
@@ -110,7 +110,7 @@ export class SimulatedStorage {
   /** Flips a bit in the newest checkpoint of each partition that has an older one to fall back on. */
   damageCheckpoints(name: string, chance: number): void {
     const region = this.#regions.get(name);
-    if (region === undefined) return;
+    if (region === undefined || !this.#swarm.keepsTwoCheckpoints) return;
     for (const number of region.partitions.numbers()) {
       const { history } = region.partitions.get(number) as Partition;
       const [older, newest] = history.checkpoints().slice(-2);

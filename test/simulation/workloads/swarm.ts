@@ -145,6 +145,8 @@ export interface Swarm {
   readonly hasFileLogs: boolean;
   /** Growth of a log between two checkpoints; 0: regions keep their whole logs. */
   readonly checkpointBytes: number;
+  /** As in a cluster. Only then may a checkpoint be damaged while the store is lost. */
+  readonly keepsTwoCheckpoints: boolean;
   /** The most log that is kept for an absent region; undefined for a limit that no world reaches. */
   readonly logKeepBytes: number | undefined;
   /** Of the container: decides how many physical partitions it has. */
@@ -314,6 +316,7 @@ function drawWorld(random: SeededRandom, scale: Scale): Omit<Swarm, Variety> {
     conflictPath: random.pick(['/_ts', '/priority']),
     hasFileLogs,
     checkpointBytes: keepsHistory ? random.split('checkpoints').pick([0, 0, 50_000]) : 10 * requests,
+    keepsTwoCheckpoints: random.split('kept checkpoints').chance(0.4),
     logKeepBytes: !keepsHistory && random.split('log limit').chance(0.3) ? 1_000 : undefined,
     throughput: random.pick([400, 400, 15_000, 25_000]),
     clients,
