@@ -1,4 +1,5 @@
-# One of the three members of a region's log. Replace the scope, the host names, and the network in pg_hba.
+# For Patroni 4: one of the three members of a region's log.
+# Replace the scope, the host names, and the network in pg_hba.
 # Passwords come from PATRONI_SUPERUSER_PASSWORD, PATRONI_REPLICATION_PASSWORD, PATRONI_REWIND_PASSWORD and
 # PATRONI_RESTAPI_PASSWORD.
 scope: orrery-west-us

@@ -132,6 +132,10 @@ export const PARTS = {
     'nodes, shards and ranges that come and go',
     ...clusterFiles('growth', 'membership', 'moves', 'promotion', 'registrar', 'mongo-'),
   ),
+  'cluster-hung-primary': cluster(
+    'a primary that hangs, under two Patronis',
+    ...clusterFiles('hung-primary'),
+  ),
   'cluster-service': cluster('object storage, and az', ...clusterFiles('objects', 'service')),
   'cluster-manual': cluster('the documented set-up, which needs root', ...clusterFiles('documented')),
   ...Object.fromEntries(

@@ -94,7 +94,8 @@ jobs:
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends azure-cli golang-go golang-github-gocql-gocql-dev \
             python3-azure python3-azure-cosmos python3-cassandra python3-lz4 python3-pymongo python3-venv \
-            default-jdk-headless maven etcd-server postgresql patroni python3-etcd prometheus wine wine64
+            default-jdk-headless maven etcd-server postgresql prometheus wine wine64
+          bash -c '. .ci/steps.sh && install_patroni'
           npm install --global azurite@3.35.0 mongosh@2.12.0
           python3 -m venv "$RUNNER_TEMP/cqlsh"
           "$RUNNER_TEMP/cqlsh/bin/pip" install cqlsh==6.2.2

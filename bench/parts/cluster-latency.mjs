@@ -72,7 +72,7 @@ async function runAtRate(send, rate, seconds) {
 
 /** The same figures as `measureHalfLoad`. */
 export function measureClusterLatency(settings) {
-  if (!(folderOnPath('etcd') && folderOnPath('patroni') && installedPostgres())) {
+  if (!(folderOnPath('etcd') && installedPostgres())) {
     process.stderr.write('not run: a cluster needs etcd, Patroni and PostgreSQL\n');
     return {};
   }

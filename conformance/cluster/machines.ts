@@ -1,6 +1,6 @@
 /**
  * Machines for the commands of docs/operating/cluster.md: each has its own address, host name, processes, /etc and
- * /var/lib, in namespaces on the private bridge of run.sh. Only `apt`, `scp` and `systemctl` are stand-ins.
+ * /var/lib, in namespaces on the private bridge of run.sh. Only `apt`, `python3`, `scp` and `systemctl` are stand-ins.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -19,6 +19,8 @@ const NAMESPACES = ['--net', '--mount', '--uts', '--ipc'];
 const PROGRAMS = {
   orrery: 'exec node /run/checkout/dist/cli/launch.cjs "$@"',
   apt: 'shift 2; for name; do dpkg-query -W "$name*" | grep -q "[0-9]" || exit 1; done',
+  // The machines share /opt, where `.ci` has installed the packages.
+  python3: '[ "$1 $2" = "-m venv" ] && [ -x "$3/bin/pip" ]',
   // `Machines.run` starts the units when the block has ended. No packaged service runs here.
   systemctl: '[ "$1 $2" = "enable --now" ] && echo "$3" >>/run/enabled || [ "$1 $2" = "disable --now" ]',
   scp: `[ "$1" = -r ] && shift; exec cp -r "$1" "$MACHINES/\${2%%.internal:*}\${2#*:}"`,
@@ -89,7 +91,13 @@ export class Machines {
   #spawn(name: string, script: string, stdio): ChildProcess {
     const { pid } = this.#holders.get(name);
     const enter = [`--target=${pid}`, ...NAMESPACES, `--pid=/proc/${pid}/ns/pid_for_children`];
-    const env = { PATH, MACHINES: this.path, HOME: `${this.path}/${name}/home`, LANG: 'C.UTF-8' };
+    const env = {
+      PATH,
+      MACHINES: this.path,
+      HOME: `${this.path}/${name}/home`,
+      LANG: 'C.UTF-8',
+      PIP_NO_INDEX: '1',
+    };
     const command = ['bash', '--norc', '-ec', `cd; umask 022\n${script}`];
     // In the test's process group, a paused unit could bring SIGHUP on all of it.
     return spawn('nsenter', [...enter, ...command], { env, stdio, detached: true });

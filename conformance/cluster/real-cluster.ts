@@ -46,11 +46,13 @@ export class RealCluster {
   ready;
   readonly #hasSites: boolean;
   readonly #regions: string[];
+  readonly #patroni: string | undefined;
   readonly #holders: ChildProcess[] = [];
   readonly #relays: Server[] = [];
 
   /** `regions` are the first of `REGIONS`. */
-  constructor(regions = REGIONS, { sharesLoopback = false } = {}) {
+  constructor(regions = REGIONS, { sharesLoopback = false, patroni = undefined } = {}) {
+    this.#patroni = patroni;
     this.#hasSites = HAS_NAMESPACES && !sharesLoopback;
     this.#regions = regions;
   }
@@ -69,6 +71,7 @@ export class RealCluster {
       entry: build.entry,
       logger: loggerOf(() => undefined),
       postgresHost: HOST,
+      patroni: this.#patroni,
       sites: this.#hasSites
         ? await Promise.all(this.#regions.map((_name, index) => this.#site(index)))
         : undefined,

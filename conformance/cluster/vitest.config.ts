@@ -7,6 +7,7 @@ const UPGRADES = ['cluster/upgrade.test.ts', 'cluster/full-stop.test.ts'];
 const DOCUMENTED = 'cluster/documented.test.ts';
 const LONG = [
   'cluster/growth.test.ts',
+  'cluster/hung-primary.test.ts',
   'cluster/membership.test.ts',
   'cluster/mongo-bank.test.ts',
   'cluster/mongo-leaving.test.ts',

@@ -7,7 +7,7 @@ const KEY = 'C2y6yDjf5/R+ob0N8A7Cgv30VRDJIWEHLM+4QDU5DE2nQ9nDuVTqobD4b8mGGyPMbIZ
 
 /** Regions of two nodes each. Resolves with the fields of the ready line, the `key`, and `stop`. */
 export async function startLocalCluster(flags, regions = ['West US', 'North Europe']) {
-  requireProgram('patroni', "Debian's etcd-server, postgresql, patroni and python3-etcd");
+  requireProgram('etcd', 'install it, PostgreSQL and Patroni as docs/operating/cluster.md says');
   const fixed = ['--json', '--port=0', '--allow-faults', `--regions=${regions}`];
   const cluster = launch(['cluster', 'up', ...fixed, `--data=${await makeDataFolder()}`, ...flags]);
   const ready = JSON.parse(await readyLine(cluster, (line) => line.includes('"ready"'), START_MS_MAX));

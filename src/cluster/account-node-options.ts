@@ -9,7 +9,7 @@ import type { ShardOptions, SharedRegionOptions } from './shard-options.ts';
 
 export interface AccountNodeOptions
   extends LogGroups,
-    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory' | 'supervision'>,
+    Pick<ShardOptions, 'openStore' | 'dropStore' | 'onFatal' | 'memory' | 'supervision' | 'witness'>,
     Pick<CoordinatorLinkOptions, 'coordinator' | 'onRoster'> {
   /** Its `network` carries this account's services between nodes. */
   readonly shared: Omit<SharedRegionOptions, 'endpoints' | 'regionsInProcess'>;

@@ -8,6 +8,7 @@ import type { AccountNodeOptions } from './account-node-options.ts';
 import { Coordinator } from './coordinator.ts';
 import type { Bindings } from './logs/log-bindings.ts';
 import type { LogHome } from './logs/log-home.ts';
+import { LogWitnesses } from './logs/log-witnesses.ts';
 import type { Members } from './members.ts';
 import { NodeMemory } from './node-memory.ts';
 import { ServiceNetwork } from './routing/service-network.ts';
@@ -16,7 +17,7 @@ import { WarmUp } from './warm-up.ts';
 
 /** `shared.network` is the transport between nodes. The options of an account are the default account's. */
 export interface ClusterNodeOptions
-  extends Omit<AccountNodeOptions, 'coordinator' | 'onRoster' | 'streamPrefix' | 'memory'> {
+  extends Omit<AccountNodeOptions, 'coordinator' | 'onRoster' | 'streamPrefix' | 'memory' | 'witness'> {
   readonly clusterId: string;
   /** Where the node listens for other nodes. */
   readonly listenAddress: string;
@@ -44,19 +45,31 @@ export class ClusterNode {
     const network = new ServiceNetwork({ ...options.shared, clusterId });
     const shared = { ...options.shared, network };
     let members: Members | undefined;
+    const witnesses: LogWitnesses = await LogWitnesses.open(log, () => main);
     const common = {
       ...options,
       shared,
       coordinator: () => members?.coordinator() ?? home.leader(),
       memory: new NodeMemory(),
+      witness: witnesses.witness(shared.region),
     };
     const listener = await network.open(options.listenAddress);
     const tenants = await TenantNodes.open(common);
     const main = await AccountNode.open({ ...common, onRoster: tenants.noteRoster });
     members = main.members;
     const localMonitor = new Files({ ...options.shared, folder: `${options.data}/monitor` });
-    const coordinator = new Coordinator({ main, tenants, home, seed, bindings, localMonitor, onFatal });
-    await main.listen(coordinator.handlersOf());
+    const witness = witnesses.witness();
+    const coordinator = new Coordinator({
+      main,
+      tenants,
+      home,
+      witness,
+      seed,
+      bindings,
+      localMonitor,
+      onFatal,
+    });
+    await main.listen({ ...coordinator.handlersOf(), exchangePositions: witnesses.exchange });
     tenants.start(main, (instanceId) => coordinator.handlersOf(instanceId));
     void log.failed.then(onFatal);
     return new ClusterNode(main, tenants, coordinator, listener);

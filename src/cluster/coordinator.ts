@@ -10,6 +10,7 @@
  */
 import type { AccountState } from '../account/index.ts';
 import { AssertionError, assert } from '../base/index.ts';
+import type { LogWitness } from '../log/index.ts';
 import type { Documents } from '../monitor/index.ts';
 import { sleep } from '../runtime/index.ts';
 import type { Service } from '../server/index.ts';
@@ -46,6 +47,7 @@ export interface CoordinatorOptions {
   /** The bindings of imported logs, for a directory that has none yet. */
   readonly bindings: Bindings | undefined;
   readonly home: LogHome;
+  readonly witness: LogWitness;
   /**
    * The account state for an empty directory, given the node's copy. Without one, the node refuses to lead.
    */
@@ -135,7 +137,7 @@ export class Coordinator {
 
   async #campaign(): Promise<void> {
     if (!this.#isCandidate()) return;
-    const leadership = await this.#options.home.poll();
+    const leadership = await this.#options.home.poll(undefined, this.#options.witness);
     if (leadership === undefined) return;
     try {
       await this.#lead(leadership);

@@ -68,6 +68,11 @@ export class Members {
     return found;
   }
 
+  /** The other nodes that may be running: the live ones, and those that have not been called yet. */
+  unlost(): Member[] {
+    return [...this.#contacts.values()].flatMap(({ member, state }) => (state === 'lost' ? [] : member));
+  }
+
   /** Whether another node is among the live ones. */
   isLive(address: string | undefined): boolean {
     return isLive(this.#contacts.get(address ?? ''));

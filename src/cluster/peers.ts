@@ -12,6 +12,7 @@ import type {
 } from '../api/management/index.ts';
 import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
+import type { LogKnowledge } from '../log/index.ts';
 import type {
   LedgerMode,
   ListenerCounts,
@@ -76,6 +77,8 @@ export interface NodeCalls {
   /** Returns once the faults are in effect at the node. */
   applyFaults(plan: FaultPlan): void;
   probeGroups(only: string | undefined): GroupProbes;
+  /** Only in the default account: tells and asks what was acknowledged in a log of any account. */
+  exchangePositions(known: LogKnowledge): LogKnowledge;
   /** Whether the node serves the account's clients. */
   isReady(): boolean;
   /** Whether the shards that the node leads have applied this revision of the account. */

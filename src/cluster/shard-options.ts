@@ -2,6 +2,7 @@
 import type { Directory } from '../account/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { ShardTransport } from '../engine/index.ts';
+import type { LogWitness } from '../log/index.ts';
 import type { LocalRegionOptions, StoreMemory } from '../region/index.ts';
 import type { Store } from '../store/index.ts';
 import type { LogHome } from './logs/log-home.ts';
@@ -30,6 +31,8 @@ export interface ShardOptions {
   /** The node's folder. */
   readonly data: string;
   readonly home: LogHome;
+  /** Absent for a supervised node, whose log is a file. */
+  readonly witness?: LogWitness;
   /** The node's copy of the account. */
   readonly account: Directory;
   readonly writeLease: Pick<WriteLease, 'isHeld'>;

@@ -177,7 +177,7 @@ export class Shard {
   }
 
   async #poll(): Promise<Leadership | undefined> {
-    const { home, shared, policy, number } = this.#options;
+    const { home, shared, policy, number, witness } = this.#options;
     const mayClaim = (vacantMs: number) => {
       const nowMs = shared.runtime.monotonicMs();
       // After an outage of the log, the nodes' head starts begin anew.
@@ -185,7 +185,7 @@ export class Shard {
       return nowMs >= this.#yieldUntilMs && policy.mayClaim(number, Math.min(vacantMs, reachedMs));
     };
     try {
-      const leadership = await home.poll(mayClaim);
+      const leadership = await home.poll(mayClaim, witness);
       if (leadership !== undefined) this.#terms.begin(leadership);
       this.#reachedSinceMs ??= shared.runtime.monotonicMs();
       return leadership;

@@ -75,6 +75,7 @@ export { openObjectStore } from './objects/open-store.ts';
 export { readPieces, UnsyncedBytes } from './objects/unsynced-bytes.ts';
 export { packReferenceOf } from './remote/batch.ts';
 export type { EngineHealth } from './remote/engine-health.ts';
+export { KnownPositions, type LogKnowledge, type LogWitness } from './remote/known-positions.ts';
 export { LogCandidate } from './remote/log-candidate.ts';
 export {
   type Extent,

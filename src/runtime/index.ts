@@ -82,6 +82,7 @@ export {
   findUser,
   folderOfProgram,
   giveFolder,
+  outputOfProgram,
   type Program,
   type ProgramOptions,
   startProgram,

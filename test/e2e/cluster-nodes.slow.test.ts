@@ -181,9 +181,9 @@ test("further names are in each region's certificate, and stay until they are gi
   expect(await run([...node, '--etcd-key=key.pem'])).toMatch(/^1 .*--etcd-key needs/);
 }, 200_000);
 
-test('cluster up names every missing program', async () => {
+test('cluster up names a missing program', async () => {
   const outcome = await run(['cluster', 'up', `--data=${root}/up`, '--port=0'], { PATH: root });
-  expect(outcome).toMatch(/^1 .*etcd is missing \(apt install etcd-server.*patroni is missing \(apt/);
+  expect(outcome).toMatch(/^1 .*etcd is missing \(apt install etcd-server/);
 });
 
 test('bad flags are listed together, without a password', async () => {

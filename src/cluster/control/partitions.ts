@@ -10,6 +10,8 @@ export const DOCUMENTS_PARTITION = 3;
 export const NEW_AUDIT_PARTITION = 4;
 export const AUDIT_PAGES_PARTITION = 5;
 export const ROSTER_PARTITION = 6;
+/** Only in a node's log; see logs/log-witnesses.ts. */
+export const REFUSED_LOGS_PARTITION = 7;
 /** From this number on, each tenant has two partitions, which it sees as its partitions 1 and 2. */
 export const TENANT_PARTITIONS = 16;
 

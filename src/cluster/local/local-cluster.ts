@@ -39,7 +39,7 @@ export class LocalCluster {
     Endpoints & { management: string; data: string; certificate: string; processes: ProcessRow[] }
   > {
     const { workspace } = this;
-    const postgresPrograms = await requirePrograms(workspace);
+    const programs = await requirePrograms(workspace);
     await workspace.open();
     const isNew = !workspace.hasKept('regions');
     const { regionSpellings } = workspace.options.flags.start;
@@ -55,7 +55,7 @@ export class LocalCluster {
     await this.#writeCredentials(endpoints, spellings);
     const { cert, key } = (await readCredentials(credentialsPath(this.#folder, regions[0] ?? ''))).tls;
     const management = await this.#balancer.openManagement(endpoints, { cert, key }, () => this.processes());
-    await this.postgres.start(postgresPrograms, (isShared ? this.etcd : this.patroniEtcd).addresses);
+    await this.postgres.start(programs, (isShared ? this.etcd : this.patroniEtcd).addresses);
     await this.nodes.start(regions, this.postgres);
     await workspace.until('the nodes', () => this.isReady());
     return {

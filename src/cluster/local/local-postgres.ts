@@ -1,6 +1,7 @@
 import { commandLineOf, findUser, giveFolder } from '../../runtime/index.ts';
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
+import type { Programs } from './required-programs.ts';
 import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
 const MEMBERS = 3;
@@ -66,7 +67,7 @@ export class LocalPostgres {
   }
 
   /** `etcd` has the `host:port` of each member of Patroni's etcd. */
-  async start(programs: string, etcd: readonly string[]): Promise<void> {
+  async start(programs: Programs, etcd: readonly string[]): Promise<void> {
     const workspace = this.#workspace;
     const { postgresHost = LOOPBACK } = workspace.options;
     await workspace.disk.makeDirectory(this.#folder, 'owner');
@@ -81,10 +82,10 @@ export class LocalPostgres {
       const address = `${postgresHost}:${await workspace.port(name)}`;
       const member = { name, address, api: `${postgresHost}:${await workspace.port(`${name} api`)}` };
       this.#members.push(member);
-      const configuration = JSON.stringify(this.#configuration(member, programs, etcd));
+      const configuration = JSON.stringify(this.#configuration(member, programs.postgres, etcd));
       workspace.run(
         name,
-        ['patroni'],
+        [programs.patroni],
         { PATRONI_CONFIGURATION: configuration },
         { user, restartMs: RESTART_MS },
       );

@@ -28,6 +28,8 @@ export interface LocalClusterOptions {
   /** Where the nodes and the etcd member of each region run: an address, and a command such as `nsenter`. */
   readonly sites?: readonly { readonly host: string; readonly launcher: readonly string[] }[];
   readonly postgresHost?: string;
+  /** The Patroni to run, whatever its version, for tests of what an old one does. */
+  readonly patroni?: string | undefined;
   /** Replaces the `host:port` list by which a node reaches PostgreSQL. */
   readonly detour?: (node: string, addresses: readonly string[]) => Promise<readonly string[]>;
 }

@@ -10,6 +10,7 @@ import {
   type Log,
   LogCandidate,
   type LogEngine,
+  type LogWitness,
   ObjectEngine,
   Offloader,
   SealedEngine,
@@ -41,7 +42,7 @@ export interface Leadership extends Pick<RegionMedia, 'watchSpace'> {
 
 export interface LogHome {
   /** See LogCandidate.poll. */
-  poll(mayClaim?: (vacantMs: number) => boolean): Promise<Leadership | undefined>;
+  poll(mayClaim?: (vacantMs: number) => boolean, witness?: LogWitness): Promise<Leadership | undefined>;
   /** The leader's address, as far as it is known. */
   leader(): string | undefined;
   /** Absent where only one node can reach the log. */
@@ -90,8 +91,8 @@ export function remoteHome(options: {
   const engine = sealed ?? stored;
   const candidate = new LogCandidate({ ...options, engine, silenceMs: assumedMs(leaseMs) });
   return {
-    async poll(mayClaim) {
-      const log = await candidate.poll(mayClaim);
+    async poll(mayClaim, witness) {
+      const log = await candidate.poll(mayClaim, witness);
       if (log === undefined) return undefined;
       const { term, identity, claim } = log.position;
       const offloader = stored instanceof ObjectEngine ? new Offloader(stored, log) : undefined;

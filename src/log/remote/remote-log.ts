@@ -14,6 +14,7 @@ import { GroupCommit } from '../group-commit.ts';
 import { type Batch, ENTRY_BYTES_MAX, type Log, type Lsn, type PartitionNumber } from '../log.ts';
 import type { LogRecord } from '../log-record.ts';
 import { encodeBatch } from './batch.ts';
+import { type LogWitness, lackedBy } from './known-positions.ts';
 import {
   type Extent,
   type Group,
@@ -32,6 +33,7 @@ export interface RemoteLogOptions {
   readonly engine: LogEngine;
   /** The leader may serve for this long after it sent its last acknowledged group. */
   readonly leaseMs: number;
+  readonly witness: LogWitness;
 }
 
 /**
@@ -151,12 +153,20 @@ export class RemoteLog extends StreamView implements Log {
     assert(expected.owner !== '', 'a leader sends no group after it has released the log');
     const owner = isClosing ? '' : expected.owner;
     const next = { ...expected, seq: expected.seq + 1, owner };
-    const sentAtMs = this.#options.runtime.monotonicMs();
+    const { runtime, leaseMs, witness } = this.#options;
+    // After the lease, another node may have led, and the database may have lost all of that term.
+    const hasLapsed =
+      Number.isFinite(this.#renewedAtMs) && runtime.monotonicMs() >= this.#renewedAtMs + leaseMs;
+    if (hasLapsed) await witness.consult(expected);
+    if (lackedBy(expected, witness.known.of(expected.identity)))
+      this.#fail('another node knows of later commits');
+    const sentAtMs = runtime.monotonicMs();
     const isLeader = await this.engine.swap(expected, next, group).catch((cause) => this.#fail(cause));
     if (!isLeader) this.#fail('another node has claimed the log');
     assert(this.#position === expected, 'a leader has one group in flight at a time');
     this.#position = next;
     this.#renewedAtMs = sentAtMs;
+    witness.known.noteAcknowledged(next);
   }
 
   #fail(cause: unknown): never {

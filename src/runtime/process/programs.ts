@@ -62,6 +62,15 @@ export function folderOfProgram(name: string, searchPath: string): string | unde
   return searchPath.split(delimiter).find((folder) => folder !== '' && existsSync(join(folder, name)));
 }
 
+/** What a program prints before it ends; empty if it fails. */
+export function outputOfProgram(program: string, args: readonly string[]): string {
+  try {
+    return execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe' });
+  } catch {
+    return '';
+  }
+}
+
 /** A process's command line; empty if it has ended. Only Linux has `/proc`, and its images may lack `ps`. */
 export function commandLineOf(pid: number, platform: NodeJS.Platform = process.platform): string {
   try {
