@@ -88,4 +88,4 @@ export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
 export { StandbyLog } from './remote/standby-log.ts';
 export { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';
-export { LogSurvey, type ReadableLog } from './survey.ts';
+export { LogSurvey } from './survey.ts';
