@@ -97,17 +97,16 @@ test('default clients count each increment once while their region is killed and
   }
 });
 
-/** A client of the global port whose replies can be withheld, and whose connections can be cut. */
-async function connectThroughRelay(server) {
-  const url = new URL(server.apis.mongo);
-  const port = Number(url.port);
+/** A client whose replies can be withheld, and whose connections can be cut. */
+async function connectThroughRelay(target) {
+  const url = new URL(target());
   const sockets = new Set();
   let onReply: (() => Promise<void>) | undefined;
   let pause = Promise.resolve();
   const listener = createServer(async (near) => {
     near.on('error', () => undefined);
     await pause;
-    const far = connect(port, '127.0.0.1').on('error', () => undefined);
+    const far = connect(Number(new URL(target()).port), '127.0.0.1').on('error', () => undefined);
     sockets.add(near);
     let isMarked = false;
     near.on('data', (bytes) => {
@@ -156,7 +155,8 @@ test.each(['write', 'transaction'])(
     await faults.quiesce();
     for (const to of ['A', 'C']) await faults.add({ kind: 'delay', from: 'B', to, ms: 2_000 });
     await faults.kill('A');
-    const { client, loseNextReply } = await connectThroughRelay(server);
+    let [, region] = server.regions;
+    const { client, loseNextReply } = await connectThroughRelay(() => region.apis.mongo);
     const session = client.startSession();
     const count = () =>
       client
@@ -164,8 +164,11 @@ test.each(['write', 'transaction'])(
         .collection('c')
         .updateOne({ _id: 1 }, { $inc: { n: 1 } }, { session });
     await count();
-    // B takes the first attempt. The global port then leads to A again, which lacks the write.
-    loseNextReply(() => faults.start('A').then(() => settle(server)));
+    // B takes the first attempt. The relay then leads to A, which lacks the write.
+    loseNextReply(() => {
+      [region] = server.regions;
+      return faults.start('A').then(() => settle(server));
+    });
     await (kind === 'write' ? count() : session.withTransaction(count));
     await faults.healAll();
     await faults.quiesce();

@@ -4,8 +4,8 @@ import {
   connectDirectory,
   type Directory,
   findRegion,
-  servingRegions,
   shardState,
+  writeRegions,
 } from '../../account/index.ts';
 import { createHttpRefusal } from '../../api/sql/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
@@ -105,14 +105,15 @@ class ChildNode {
 
   /**
    * The supervisor's `endGlobalMongo` arrives later than the change of the account. In between, this region
-   * would refuse a write, and then close the driver's monitor during the write's only retry.
+   * would refuse a write, and then close the driver's monitor during the write's only retry. A region that still
+   * writes waits for the supervisor, because the global port stays with it until its successor has caught up.
    */
   #endGlobalMongoOnHandover(account: Directory): void {
-    const isFirst = () => servingRegions(account.state)[0]?.name === this.#launch.region;
-    let wasFirst = isFirst();
+    const isWriter = () => writeRegions(account.state).some(({ name }) => name === this.#launch.region);
+    let wasWriter = isWriter();
     account.onChange(() => {
-      if (wasFirst && !isFirst()) this.#global?.dropStale('mongo');
-      wasFirst = isFirst();
+      if (wasWriter && !isWriter()) this.#global?.dropStale('mongo');
+      wasWriter = isWriter();
     });
   }
 
