@@ -1,4 +1,4 @@
-/** Finds what an export or a copy of one container may lack: acknowledged writes, or parts of transactions. */
+/** Finds what an export or a copy of a container may lack: acknowledged writes, or parts of transactions. */
 import type { ContainerName, PageReading } from './api-container.ts';
 import { describeRefusal, Refusal, type SqlClient, type SqlResponse } from './sql-client.ts';
 
