@@ -40,7 +40,7 @@ export type { Loss, OnLoss } from './cache/losses.ts';
 export type { Pins } from './cache/pinned-items.ts';
 export type { ItemVersion } from './changes/all-versions.ts';
 export { extendChangeIndex, indexedLsn, latestTimeIn } from './changes/change-index.ts';
-export { writesBefore } from './changes/time-search.ts';
+export { latestCheckpointedTime, writesBefore } from './changes/time-search.ts';
 export { lsnOf, readRetained } from './changes/write-search.ts';
 export {
   CheckpointCatalog,

@@ -49,7 +49,17 @@ export interface PartitionReader
   readonly family: PartitionNumber;
   /** The position of the in-memory state, which includes writes that are not durable yet. */
   readonly applied: Position &
-    Pick<AppliedPosition, 'copy' | 'usage' | 'unfinished' | 'isUnfinished' | 'longCommit' | 'finish'>;
+    Pick<
+      AppliedPosition,
+      | 'untrustedTime'
+      | 'openedLsn'
+      | 'copy'
+      | 'usage'
+      | 'unfinished'
+      | 'isUnfinished'
+      | 'longCommit'
+      | 'finish'
+    >;
   readonly durable: Pick<DurableLog, 'lsn' | 'positions' | 'covering'>;
   readonly stored: Pick<StoredViews, 'position' | 'index' | 'due'>;
   readonly history: PartitionHistory;

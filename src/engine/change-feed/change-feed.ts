@@ -301,7 +301,7 @@ export class ChangeFeed {
         found === undefined
           ? {
               ...(await beginning(record, partition, start).catch(failure)),
-              checkedMs: checkedMsOf(partition, runtime.nowMs()),
+              checkedMs: await checkedMsOf(partition, runtime.nowMs()).catch(failure),
             }
           : regained({ ...found, rangeId: record.id }, fateIn(gate, partition));
       // During a failover, the next write region may already have given out an LSN.
@@ -372,7 +372,9 @@ export class ChangeFeed {
     const { gate, containers } = this.#options;
     const { handle, record, partition, place } = step;
     const seen = place.seen.clone();
-    const changes = await this.#changesOf(step, page, seen).catch((error) => this.#fail([step], error));
+    const failure = (error: unknown) => this.#fail([step], error);
+    const changes = await this.#changesOf(step, page, seen).catch(failure);
+    const checkedMs = await checkedMsOf(partition, this.#options.runtime.nowMs()).catch(failure);
     containers.requireOpen(handle, record, partition);
     page.rows.push(...changes.rows);
     page.bytes += changes.bytes;
@@ -383,7 +385,6 @@ export class ChangeFeed {
       changes.isAll ||
       (changes.rows.length > 0 && hasLsn(partition.vector, record, this.#options.directory.state));
     const since = isPastStart ? 0 : place.since;
-    const checkedMs = checkedMsOf(partition, this.#options.runtime.nowMs());
     return advanced(place, { seen, known, since, checkedMs }, partition.vector, fateIn(gate, partition));
   }
 

@@ -8,11 +8,20 @@
  */
 import { type Origin, unixMs, type VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { lsnOf, type PartitionReader, peekEntry, readRetained } from '../../partition/index.ts';
+import {
+  latestCheckpointedTime,
+  lsnOf,
+  type PartitionReader,
+  peekEntry,
+  readRetained,
+} from '../../partition/index.ts';
 import type { ChangePosition } from './change-position.ts';
 
 /** A cache: a reader that has caught up polls with the same position. */
 const lastFound = new WeakMap<PartitionReader, { writes: VersionVector; ms: number | undefined }>();
+
+/** A cache of `openedMsOf`. */
+const firstFound = new WeakMap<PartitionReader, number>();
 
 /** A region has all of its own writes. @throws DatabaseError `BadRequest` */
 export function demandOwnWrites(partition: PartitionReader, place: ChangePosition, own: Origin): void {
@@ -30,8 +39,18 @@ export async function demandSameHistory(partition: PartitionReader, place: Chang
 }
 
 /** The `checkedMs` of a position in the partition as it is now. */
-export function checkedMsOf(partition: PartitionReader, nowMs: number): number {
-  return Math.ceil(Math.max(nowMs, unixMs(partition.applied.time)));
+export async function checkedMsOf(partition: PartitionReader, nowMs: number): Promise<number> {
+  const firstMs = firstFound.get(partition) ?? (await openedMsOf(partition));
+  firstFound.set(partition, firstMs);
+  const { time, untrustedTime } = partition.applied;
+  return Math.ceil(Math.max(nowMs, firstMs, unixMs(time), unixMs(untrustedTime)));
+}
+
+/** No write from before the opening is later. A stored position ignores clocks that were far ahead. */
+async function openedMsOf(partition: PartitionReader): Promise<number> {
+  if (partition.applied.openedLsn === 0) return 0;
+  const loggedMs = (await newestMsOf(partition, partition.vector.clone())) ?? 0;
+  return Math.max(loggedMs, unixMs(await latestCheckpointedTime(partition)));
 }
 
 /** The time of the newest of the writes that the log still has. */

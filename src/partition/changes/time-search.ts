@@ -22,6 +22,18 @@ export async function writesBefore(partition: PartitionReader, time: HybridTime)
   return likely;
 }
 
+/** The time of the latest write in the newest sound checkpoint, whatever its clock; 0 if there is none. */
+export async function latestCheckpointedTime({ history }: PartitionReader): Promise<HybridTime> {
+  for (const checkpoint of history.checkpoints().reverse()) {
+    try {
+      return await latestTimeIn(checkpoint);
+    } catch (error) {
+      await history.catalog?.discard(checkpoint, error);
+    }
+  }
+  return 0;
+}
+
 async function checkpointedBefore({ history }: PartitionReader, time: HybridTime): Promise<VersionVector> {
   for (const checkpoint of history.checkpoints().reverse()) {
     const { position } = checkpoint;

@@ -40,6 +40,9 @@ export class AppliedPosition implements Position {
   lsn: Lsn;
   readonly vector: VersionVector;
   time: number;
+  /** The latest time since the opening that was too far ahead to raise `time`; 0 if there was none. */
+  untrustedTime = 0;
+  readonly openedLsn: Lsn;
   sequence: number;
   itemCount: number;
   itemBytes: number;
@@ -66,6 +69,7 @@ export class AppliedPosition implements Position {
     descent: Pick<SplitLineage, 'ancestors' | 'share' | 'moved'> | undefined,
   ) {
     this.lsn = start.lsn;
+    this.openedLsn = start.lsn;
     this.vector = start.vector.clone();
     this.time = start.time;
     this.sequence = start.sequence;
@@ -134,6 +138,7 @@ export class AppliedPosition implements Position {
     this.lsn += 1;
     this.vector.advance(dot.origin, dot.n);
     if (isFollowed) this.time = Math.max(this.time, time);
+    else this.untrustedTime = Math.max(this.untrustedTime, time);
   }
 
   /** Raises the insertion sequence past the number of the operation's item. */
