@@ -8,6 +8,10 @@ export const ACCEPTED = [
     "The request names Azure's instance of the source account, and a time in 2022",
   ],
   [
+    /^cosmosdb_mongodb_collection (PUT collections status 200, ours 400|GET .*analyticalStorageTtl 6000)/,
+    'The collection asks an analytical store to keep its expired documents, and Orrery has none',
+  ],
+  [
     /^cosmosdb_gremlin_graph (PUT|GET) graphs (status 200, ours 40[04]|\.value\.length)/,
     'The graph asks an analytical store to keep its expired items, and Orrery has none',
   ],
