@@ -86,7 +86,8 @@ const APIS = {
           await accounts.updateOne({ _id: LAST }, { $inc: { balance: COUNT - 1 } }, { session });
         }),
       );
-    return { name: `m/${id}`, transact };
+    const insert = () => accounts.insertMany(numbers.slice(0, 20).map((_id) => ({ _id, balance: 0 })));
+    return { name: `m/${id}`, transact, insert };
   },
   async table(server, id) {
     const table = TableClient.fromConnectionString(server.apis.table, id, { allowInsecureConnection: true });
@@ -153,6 +154,8 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
         `--state=${folder}/${name.replace('/', '-')}`,
       ]);
     };
+    const plain = await APIS.mongo(server, 'plain');
+    if (flags.length === 0) expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
     const whole = await APIS.nosql(server, 'transfer');
     expect(await copy(whole.name, whole.transfer)).toMatchObject({ code: 0 });
     const { balances } = await exported(whole.name, target.endpoint);

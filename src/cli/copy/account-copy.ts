@@ -75,6 +75,7 @@ export class AccountCopy {
   readonly #running = new Map<string, Running>();
   /** The containers that cannot be copied, with the last reason. `--follow` tries them again. */
   readonly #skipped = new Map<string, string>();
+  #missesEarlierDeletes = false;
 
   constructor(context: CopyContext, scope: Scope, options: CopyOptions) {
     this.#context = context;
@@ -86,6 +87,13 @@ export class AccountCopy {
   get counts(): { readonly containers: number; readonly failed: number; readonly skipped: number } {
     const failed = [...this.#running.values()].reduce((sum, { copy }) => sum + copy.refusedCount, 0);
     return { containers: this.#running.size, failed, skipped: this.#skipped.size };
+  }
+
+  /** Whether a copy from the beginning would overlook items that the target should no longer have. */
+  get hasStrayItems(): boolean {
+    return (
+      this.#missesEarlierDeletes || [...this.#running.values()].some(({ whole }) => whole.hasMissedDeletes)
+    );
   }
 
   /** Resolves once the target has every item that the source had at the start, or has refused it. */
@@ -242,10 +250,12 @@ export class AccountCopy {
     const whole = new WholeRead(this.#context.source, place);
     await whole.begin({ snapshot: false });
     for (const gap of whole.takeGaps()) report.gap(gap);
-    if (api !== 'cassandra' && missesDeletes(state))
+    if (api !== 'cassandra' && missesDeletes(state)) {
+      this.#missesEarlierDeletes = true;
       report.gap(
         `${name}: items that were deleted since the earlier run stay in the target; --verify lists them`,
       );
+    }
     const through = api && new ApiContainer(this.#context.target, api, place);
     const schema =
       through &&
@@ -279,7 +289,7 @@ export class AccountCopy {
       followsDeletes: api !== 'cassandra' && (this.#options.isContinued || state.deletes !== undefined),
     });
     const rids = { sourceRid: source._rid, targetRid: target._rid };
-    const splittable: TransactionKind[] = api === 'cassandra' ? ['parts'] : ['parts', 'deletes'];
+    const splittable: TransactionKind[] = api === 'cassandra' ? ['parts'] : ['deletes', 'parts'];
     // A table's policies are those of its container.
     const followed = api === 'table' ? undefined : schema;
     this.#running.set(name, { copy, link, ...rids, whole, splittable, schema: followed, etag: source._etag });

@@ -92,7 +92,8 @@ async function run({ from, to, scope, values }: Job, report: CopyReport): Promis
   const { counts } = account;
   const isWhole = counts.failed + counts.skipped === 0;
   if (isStopped) report.note(`stopped; the same command resumes from ${stateFile.path}`);
-  else if (isWhole && values.state === undefined) stateFile.remove();
+  else if (isWhole && values.state === undefined && (values.allowPartial || !account.hasStrayItems))
+    stateFile.remove();
   report.finish(counts);
   demandComplete('copy', report.isPartial, values);
   return isWhole && (values.follow || !isStopped) ? 0 : 1;

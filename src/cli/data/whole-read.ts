@@ -8,17 +8,29 @@ const NOT_OFFERED = [400, 401, 403, 404, 405];
 /** `several`: it changed several items. `deletes`: it deleted one of them. `parts`: it spans partitions. */
 export type TransactionKind = 'several' | 'deletes' | 'parts';
 
+const ADVICE: Readonly<Record<TransactionKind, string>> = {
+  several: 'run the command again',
+  parts: 'run the command again, if need be without writers',
+  deletes: "stop the writers, delete the target's container, and run the command again",
+};
+
 export class WholeRead {
   readonly #gaps: string[] = [];
+  readonly #noted = new Set<TransactionKind>();
   readonly #client: SqlClient;
   readonly #name: ContainerName;
   #snapshot: string | undefined;
-  /** In the container's log; undefined once no transaction needs to be looked for. */
+  /** In the container's log; undefined if the server tells none, or has trimmed it. */
   #position: string | undefined;
 
   constructor(client: SqlClient, { database, container }: ContainerName) {
     this.#client = client;
     this.#name = { database, container };
+  }
+
+  /** Whether the target of a copy may have items that a transaction has deleted. */
+  get hasMissedDeletes(): boolean {
+    return this.#noted.has('deletes');
   }
 
   /** The region gathers the writes of the others. With `snapshot`, it then tries to open one for `page`. */
@@ -51,9 +63,11 @@ export class WholeRead {
           ? { rows: kinds, position: undefined, isAll: true }
           : bodyOf<{ rows: TransactionKind[]; position: string; isAll: boolean }>(response);
       ({ isAll, position: this.#position } = page);
-      if (!page.rows.some((kind) => kinds.includes(kind))) continue;
-      this.#position = undefined;
-      this.#noteGap('may have only a part of a transaction that committed meanwhile; stop the writers');
+      const kind = kinds.find((one) => page.rows.includes(one) && !this.#noted.has(one));
+      if (kind === undefined) continue;
+      // The advice for a kind covers those after it.
+      for (const one of kinds.slice(kinds.indexOf(kind))) this.#noted.add(one);
+      this.#noteGap(`may have only a part of a transaction that committed meanwhile; ${ADVICE[kind]}`);
     }
   }
 

@@ -37,7 +37,7 @@ export function versionRow(
   if (withDetails)
     Object.assign(metadata, { isPatch: version.isPatch === true, timeMs: unixMs(time), time, tick });
   if (withDetails) metadata.entry = { rangeId, origin: version.dot.origin, n: version.dot.n };
-  if (withDetails && version.isPart) metadata.isPart = true;
+  if (withDetails && version.sharing !== undefined) metadata.sharing = version.sharing;
   if (withDetails && version.assigned !== undefined)
     metadata.assigned = version.assigned.map((path) => [...path]);
   if (withDetails && version.commit !== undefined) {

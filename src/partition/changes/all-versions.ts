@@ -59,8 +59,8 @@ export interface ItemVersion {
   readonly assigned?: readonly (readonly string[])[] | undefined;
   /** With `withPrevious`, for a write of a joint commit: its retry record. */
   readonly commit?: Entry['retry'];
-  /** The write's transaction has also written to other partitions. */
-  readonly isPart?: true;
+  /** `part`: its transaction spans partitions. `statement`: its entry is no transaction. */
+  readonly sharing?: 'part' | 'statement';
   /**
    * The previous version; undefined for a new item, or if unknown. See `withPrevious` for its text. A trimmed
    * version has an LSN only if a single origin wrote all the trimmed entries.
@@ -200,8 +200,8 @@ class AllVersions implements ChangeScan {
       });
     }
     if (entry.joint !== undefined && this.#request.withPrevious) this.#reportSteps(entry, lsn, start);
-    if (entry.twoPhase !== undefined || (entry.joint?.parts.length ?? 0) > 1)
-      for (const one of this.told.splice(start)) this.told.push({ ...one, isPart: true });
+    const sharing = this.#request.withPrevious ? sharingOf(entry) : undefined;
+    if (sharing !== undefined) for (const one of this.told.splice(start)) this.told.push({ ...one, sharing });
     return changes.length;
   }
 
@@ -395,6 +395,11 @@ function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): D
 /** Whether this version is exactly what the operation wrote, and not a merge with other writes. */
 function isMadeBy({ dot, patch }: StoredPut, operation: ItemOperation): boolean {
   return patch?.merged === undefined && sameDot(dot, operation.dot);
+}
+
+function sharingOf({ changes, joint, twoPhase }: Entry): ItemVersion['sharing'] {
+  if (changes.some(({ statement }) => statement !== undefined)) return 'statement';
+  return twoPhase !== undefined || (joint?.parts.length ?? 0) > 1 ? 'part' : undefined;
 }
 
 function writeName({ key, dot }: Pick<ItemVersion, 'key' | 'dot'>): string {

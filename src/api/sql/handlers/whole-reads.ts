@@ -18,7 +18,7 @@ type TransactionKind = 'several' | 'deletes' | 'parts';
 interface VersionDetails {
   readonly operationType: string;
   readonly timeToLiveExpired?: boolean;
-  readonly isPart?: boolean;
+  readonly sharing?: 'part' | 'statement';
   readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };
 }
 
@@ -27,7 +27,7 @@ type WholeReadRoute = (service: Service, path: ContainerPath, body: JsonObject) 
 const CATCH_UP_MS = 3_000;
 /** Until then, an abandoned snapshot keeps earlier versions only up to their memory cap. */
 const SNAPSHOT_LIFETIME_MS = 24 * 3_600_000;
-/** The cluster version from which every node lists items from a snapshot, and reports `isPart`. */
+/** The cluster version from which every node lists items from a snapshot, and reports `sharing`. */
 const SNAPSHOTS_VERSION = 4;
 const VERSIONS_PER_PAGE = 1000;
 
@@ -52,7 +52,7 @@ export const readTransactions: WholeReadRoute = async (service, path, body) => {
   const entries = new Map<string, VersionDetails[]>();
   for (const row of page.rows) {
     const details: VersionDetails = JSON.parse(String(row)).metadata;
-    if (details.timeToLiveExpired) continue;
+    if (details.timeToLiveExpired || details.sharing === 'statement') continue;
     const name = JSON.stringify(details.entry);
     const versions = entries.get(name) ?? [];
     entries.set(name, versions);
@@ -63,7 +63,7 @@ export const readTransactions: WholeReadRoute = async (service, path, body) => {
 };
 
 function kindsOf(versions: readonly VersionDetails[]): TransactionKind[] {
-  const kinds: TransactionKind[] = versions.some(({ isPart }) => isPart) ? ['parts'] : [];
+  const kinds: TransactionKind[] = versions.some(({ sharing }) => sharing === 'part') ? ['parts'] : [];
   if (versions.length === 1) return kinds;
   if (versions.some(({ operationType }) => operationType === 'delete')) kinds.push('deletes');
   return [...kinds, 'several'];
