@@ -189,7 +189,8 @@ export function restore(argv: readonly string[], terminal: Terminal): Promise<nu
       for (const warning of warnings) reporter.warn(warning);
       reporter.result(
         { event: 'restored', data, at: iso(plan.atMs), containers, warnings },
-        `restored ${containers} container(s) as of ${iso(plan.atMs)}; next: orrery start --data ${data}`,
+        `restored ${containers} container(s) as of ${iso(plan.atMs)}; ` +
+          `next: orrery start --data ${data}, with the account's --key if it had one`,
       );
       return demandComplete('restore', plan.isPartial, values);
     }

@@ -1,5 +1,6 @@
 import { type CLIENT_OPTIONS, managementUrl, type Values } from '../config/index.ts';
 import { isLoopback, sendRequest } from '../runtime/index.ts';
+import { connectionAdvice } from './connection-advice.ts';
 
 const SILENCE_MS = 300_000;
 const REDIRECTS = { statuses: [301, 302, 307, 308], max: 5 };
@@ -116,7 +117,8 @@ export async function fetchManagement(base: string, path: string, request: Sent)
   try {
     return await send(base, path, request);
   } catch (error) {
-    throw new ManagementError(`no server answers at ${base} (${reasonOf(error)}); is it running there?`);
+    const reason = reasonOf(error);
+    throw new ManagementError(`no server answers at ${base} (${reason}); ${connectionAdvice(reason)}`);
   }
 }
 

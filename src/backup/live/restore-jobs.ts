@@ -67,8 +67,8 @@ export class RestoreJobs implements RestoreOrders {
     if (run !== undefined && source === this) return this.#enter(this.#runtime.uuid(), order, run);
     throw new DatabaseError(
       'BadRequest',
-      `No continuous backup is running${refusal ? `, and ${refusal}` : ''}. ` +
-        'If you have a backup, use orrery restore.',
+      `Nothing can restore this: ${refusal ?? 'the account has no backupPolicy'}, and ` +
+        'orrery backup --continuous is not running. If you have a backup, use orrery restore.',
     );
   }
 

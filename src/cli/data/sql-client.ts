@@ -3,6 +3,7 @@ import { createHmac } from 'node:crypto';
 import type { IncomingHttpHeaders } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ByteResponse, sendRequest } from '../../runtime/index.ts';
+import { connectionAdvice } from '../connection-advice.ts';
 import { CommandError, messageOf } from '../terminal.ts';
 
 export interface SqlRequest {
@@ -74,7 +75,10 @@ export function backOff(attempt: number, retryAfterMs: number): Promise<void> {
 
 /** The status and the message of an error response. */
 export function describeRefusal({ status, text }: Pick<SqlResponse, 'status' | 'text'>): string {
-  return `the server answered ${status}: ${innermostMessage(text)}`;
+  const message = innermostMessage(text);
+  // The protocol's own message quotes the signed payload, which helps only a client's author.
+  const isWrongKey = status === 401 && /payload to sign/.test(message);
+  return `the server answered ${status}: ${isWrongKey ? "the key is not the account's; see --key" : message}`;
 }
 
 /** The protocol wraps its message in JSON twice. */
@@ -241,8 +245,7 @@ export class SqlClient {
       return new Response(response);
     } catch (error) {
       const reason = Object(error).code ?? messageOf(error);
-      const advice = /CERT|SIGNATURE/.test(reason) ? 'see NODE_EXTRA_CA_CERTS' : 'is it running there?';
-      return new CommandError(`no server answers at ${endpoint} (${reason}); ${advice}`);
+      return new CommandError(`no server answers at ${endpoint} (${reason}); ${connectionAdvice(reason)}`);
     }
   }
 

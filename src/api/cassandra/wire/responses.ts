@@ -161,8 +161,9 @@ export function toCqlError(error: unknown, { writeType }: Attempt, context: ApiC
     const details = `ActivityID=${context.runtime.uuid()}, RetryAfterMs=${Math.ceil(retryAfterMs)}`;
     return new CqlError('overloaded', `Request rate is large: ${details}, Additional details='${message}'`);
   }
-  const details = error instanceof QuorumError ? { regions: error.regions } : {};
-  return new CqlError(errorKindOf(error, writeType !== undefined), message, details);
+  const kind = errorKindOf(error, writeType !== undefined);
+  if (!(error instanceof QuorumError)) return new CqlError(kind, message);
+  return new CqlError(kind, `${message} LOCAL_QUORUM needs only this region.`, { regions: error.regions });
 }
 
 export function writeError(

@@ -26,6 +26,8 @@ import {
   throughputRoutes,
 } from './throughput-routes.ts';
 
+const OTHER_NAME = "Delete it first, or give POST /restores another name in 'as'.";
+
 export const DATABASE_ROUTES: readonly Route[] = [SQL, MONGO, CASSANDRA, GREMLIN, TABLE].flatMap((family) => {
   const route = (
     method: string,
@@ -151,7 +153,11 @@ class Catalog {
       const present = this.container;
       if (present === undefined) return startRestore(this.#call, restore);
       if (isRestored([present], restore)) return this.readContainer();
-      throw new ProviderError(409, 'Conflict', `'${container}' exists, and a restore overwrites nothing.`);
+      throw new ProviderError(
+        409,
+        'Conflict',
+        `'${container}' exists, and a restore overwrites nothing. ${OTHER_NAME}`,
+      );
     }
     if (family.fixedDatabase !== undefined && this.database === undefined) {
       await family.createDatabase({ ...definition, throughput: undefined }).catch((error: unknown) => {
