@@ -408,9 +408,13 @@ test('chosen columns stay, and several items are deleted, unless they have chang
   await link('item 1').waitFor();
 });
 
-test('Cassandra rows are uploaded in a batch, in which the last row of a key wins', async () => {
+test('Cassandra rows are uploaded in a batch, unless one repeats a key', async () => {
   await visit({ ...CQL, filter: "kind = 'x'" });
-  await upload([2, 1].map((radius) => JSON.stringify({ kind: 'x', name: "it's", radius })).join('\n'));
+  const rows = [1, 2].map((radius) => JSON.stringify({ kind: 'x', name: "it's", radius }));
+  const file = { name: 'items.json', mimeType: 'text/plain', buffer: Buffer.from(rows.join('\n')) };
+  await page.locator('[type=file]').setInputFiles(file);
+  await see('Nothing was uploaded. Line 2: it has the kind and name of an earlier row');
+  await upload(rows[0]);
   await see('1 item');
   expect(await download('json')).toBe(`[\n{"kind":"x","name":"it's","radius":1}\n]\n`);
 });
