@@ -18,7 +18,7 @@ orrery fault                     Inject, list and heal faults
 orrery report                    Show what the requests so far have cost
 orrery regions|failover          Add, remove and fail over regions
 orrery home                      Let one region decide a container's writes
-orrery backup|restore            Back up a server, or restore a point in time
+orrery backup|restore|salvage    Back up, restore, or save a damaged directory
 orrery split|merge|move          Change a container's partition key ranges
 orrery cluster up                Run a whole cluster on this machine
 orrery cluster init|credentials  Create a cluster, or renew its credentials

@@ -105,8 +105,8 @@ class ChildNode {
 
   /**
    * The supervisor's `endGlobalMongo` arrives later than the change of the account. In between, this region
-   * would refuse a write, and then close the driver's monitor during the write's only retry. A region that still
-   * writes waits for the supervisor, because the global port stays with it until its successor has caught up.
+   * would refuse a write, and then close the driver's monitor during the write's only retry. A region that
+   * still writes waits for the supervisor: the global port stays with it until its successor has caught up.
    */
   #endGlobalMongoOnHandover(account: Directory): void {
     const isWriter = () => writeRegions(account.state).some(({ name }) => name === this.#launch.region);
