@@ -115,7 +115,7 @@ const APIS = {
 describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flags', ({ flags }) => {
   let server: ServerProcess;
   beforeAll(async () => {
-    server = await ServerProcess.start({ flags: ['--regions=A', '--allow-faults', ...flags] });
+    server = await ServerProcess.start({ flags: ['--regions=A', ...flags] });
   });
   afterAll(() => server.dispose());
   const exportOf = async (name, between) => exported(name, await pausing(server, between));
