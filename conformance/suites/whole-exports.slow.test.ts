@@ -6,6 +6,7 @@ import { buffer } from 'node:stream/consumers';
 import { TableClient } from '@azure/data-tables';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
+import { IS_CLUSTER } from '../harness/deployment.ts';
 import { FaultClient } from '../harness/fault-client.ts';
 import { mongoClients } from '../harness/mongo.ts';
 import { connect, KEY, SDKS } from '../harness/sdks.ts';
@@ -155,7 +156,8 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
       ]);
     };
     const plain = await APIS.mongo(server, 'plain');
-    if (flags.length === 0) expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
+    // Across shards, an ordered insert commits as a transaction.
+    if (flags.length === 0 && !IS_CLUSTER) expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
     const whole = await APIS.nosql(server, 'transfer');
     expect(await copy(whole.name, whole.transfer)).toMatchObject({ code: 0 });
     const { balances } = await exported(whole.name, target.endpoint);
