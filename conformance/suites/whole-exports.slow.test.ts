@@ -157,7 +157,8 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     };
     const plain = await APIS.mongo(server, 'plain');
     // Across shards, an ordered insert commits as a transaction.
-    if (flags.length === 0 && !IS_CLUSTER) expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
+    if (flags.length === 0 && !IS_CLUSTER)
+      expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
     const whole = await APIS.nosql(server, 'transfer');
     expect(await copy(whole.name, whole.transfer)).toMatchObject({ code: 0 });
     const { balances } = await exported(whole.name, target.endpoint);

@@ -1,7 +1,7 @@
 /**
  * Recovery cannot tell a damaged last group from a torn one, and drops it. So soon after a group, the log
  * writes a *confirmation*: a further group with the heads and tails of all partitions. It proves that the
- * groups before it were durable, and tells a repair which entries they held (survey.ts).
+ * groups before it were durable, and tells a repair which entries they held (repair/survey.ts).
  */
 import { ByteWriter } from '../base/index.ts';
 import type { Cancel, Runtime } from '../runtime/index.ts';

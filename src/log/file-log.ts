@@ -15,7 +15,7 @@ import { GroupCommit } from './group-commit.ts';
 import { type Log, type LogDamagedError, LogLockedError, type Lsn, type PartitionNumber } from './log.ts';
 import { PartitionTable } from './partition-table.ts';
 import { recover } from './recovery.ts';
-import { commitReplacement, isReplacing, replacementDisk, settleReplacement } from './replacement.ts';
+import { commitReplacement, isReplacing, replacementDisk, settleReplacement } from './repair/replacement.ts';
 import { Scrub } from './scrub.ts';
 import type { SealedSegment } from './sealed-segment.ts';
 import { SegmentFiles } from './segment-files.ts';

@@ -12,7 +12,7 @@
  *   leader and renews the current leader's lease. `objects` moves old batches and checkpoints to S3.
  * - `memory-log.ts` serves the simulator, which can cut its power during a sync.
  *
- * `mirrored-log.ts` keeps a small file log twice. `survey.ts` reads what is left of a damaged one.
+ * `repair/` keeps a small file log twice, and reads and replaces a damaged one.
  *
  * A `BlobStore` beside the log holds the checkpoints that stand in for trimmed entries.
  * `encryption` wraps an engine or a `BlobStore`, so that nothing leaves the node readable.
@@ -57,7 +57,6 @@ export {
   type MemoryMedium,
   type UnsyncedFate,
 } from './memory-log.ts';
-export { CopiesDifferError, openMirroredLog } from './mirrored-log.ts';
 export { ObjectEngine } from './objects/object-engine.ts';
 export { ObjectReader } from './objects/object-reader.ts';
 export { lacksStore, ObjectOutageError, type ObjectRows } from './objects/object-rows.ts';
@@ -87,5 +86,6 @@ export {
 export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
 export { StandbyLog } from './remote/standby-log.ts';
+export { CopiesDifferError, openMirroredLog } from './repair/mirrored-log.ts';
+export { LogSurvey } from './repair/survey.ts';
 export { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';
-export { LogSurvey } from './survey.ts';

@@ -22,7 +22,6 @@ import { handleRanges } from './handlers/range-handlers.ts';
 import { authorizeByRole } from './handlers/role-authorization.ts';
 import { handleScript, handleScripts } from './handlers/script-handlers.ts';
 import { checkEtagOwner } from './handlers/stale-readers.ts';
-import { handleStatement } from './handlers/statement-handler.ts';
 import { checkRequestStrictly, noteStrictRefusal } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
@@ -36,6 +35,7 @@ import { routeOf } from './http/route.ts';
 import { noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
+import { handleStatement } from './statements/statement-handler.ts';
 
 export interface SqlApiOptions {
   /** Absent: every setting is off. */

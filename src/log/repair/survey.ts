@@ -6,9 +6,9 @@
  * missing. A hole that no table frame follows leaves a *doubt*: the log may have had more entries than it
  * shows.
  */
-import { ByteReader } from '../base/index.ts';
-import type { Disk } from '../runtime/index.ts';
-import { decodeCheckpoint } from './checkpoint.ts';
+import { ByteReader } from '../../base/index.ts';
+import type { Disk } from '../../runtime/index.ts';
+import { decodeCheckpoint } from '../checkpoint.ts';
 import {
   FRAME_HEADER_BYTES,
   FrameKind,
@@ -20,11 +20,11 @@ import {
   partitionAt,
   readGroupHeader,
   type SegmentMark,
-} from './frame.ts';
-import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
-import { PartitionTable } from './partition-table.ts';
-import { decodeTrailer, TRAILER_BYTES } from './segment-footer.ts';
-import { DATA_START, readHeader, seedOf, segmentNumber, segmentPath } from './segment-header.ts';
+} from '../frame.ts';
+import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from '../log.ts';
+import { PartitionTable } from '../partition-table.ts';
+import { decodeTrailer, TRAILER_BYTES } from '../segment-footer.ts';
+import { DATA_START, readHeader, seedOf, segmentNumber, segmentPath } from '../segment-header.ts';
 
 /** The part of a log that shows its entries. */
 export type ReadableLog = Pick<Log, 'head' | 'tail' | 'read' | 'partitions'>;

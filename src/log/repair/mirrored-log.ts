@@ -3,10 +3,10 @@
  * reads both, and gives each what only the other has: after a crash between the two writes, after damage, and
  * after a folder was lost or replaced by an older one.
  */
-import { asBuffer } from '../base/index.ts';
-import { damageMessage, fileFolder, releaseSetAside } from '../runtime/index.ts';
-import { type FileLogOptions, hasFileLog, openFileLog, replaceFileLog } from './file-log.ts';
-import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from './log.ts';
+import { asBuffer } from '../../base/index.ts';
+import { damageMessage, fileFolder, releaseSetAside } from '../../runtime/index.ts';
+import { type FileLogOptions, hasFileLog, openFileLog, replaceFileLog } from '../file-log.ts';
+import { type Log, LogDamagedError, type Lsn, type PartitionNumber } from '../log.ts';
 import { LogSurvey, type ReadableLog } from './survey.ts';
 
 export interface MirroredLogOptions {

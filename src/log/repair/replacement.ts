@@ -3,8 +3,8 @@
  * suffix until they are complete and verified. From then on, a marker file tells the next opening how far the
  * exchange has come, so a crash leaves either the old log or the new one.
  */
-import { type Disk, fileFolder, setAside } from '../runtime/index.ts';
-import { segmentNumber } from './segment-header.ts';
+import { type Disk, fileFolder, setAside } from '../../runtime/index.ts';
+import { segmentNumber } from '../segment-header.ts';
 
 const SUFFIX = '.rebuilt';
 /** The new segments are verified. The segments without the suffix are the old ones. */

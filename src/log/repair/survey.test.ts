@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
-import { createNodeRuntime } from '../runtime/index.ts';
-import { openFileLog, replaceFileLog } from './file-log.ts';
+import { SimulatedDisk } from '../../../test/simulation/environment/simulated-disk.ts';
+import { createNodeRuntime } from '../../runtime/index.ts';
+import { openFileLog, replaceFileLog } from '../file-log.ts';
 import { LogSurvey } from './survey.ts';
 
 const runtime = createNodeRuntime();
