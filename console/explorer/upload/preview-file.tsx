@@ -58,7 +58,7 @@ function askForSheet(
     fields: () => [{ name: 'sheet', label: 'Sheet', options: sheets }],
     action: 'Continue',
     isSilent: true,
-    run: read,
+    run: ({ sheet }, report) => read({ sheet }, report),
   });
 }
 
