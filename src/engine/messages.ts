@@ -23,6 +23,11 @@ export interface RequestContext {
   readonly servedBy?: string | undefined;
   /** Makes a `transact`, `scan` or `readMany` linearizable with the other operations that have this flag. */
   readonly isSerial?: boolean;
+  /**
+   * Whether the reply waits for a majority of three or more write regions. By default that of a serial
+   * operation does, and that of a write to a home. A write that does not wait is never cancelled.
+   */
+  readonly awaitsMajority?: boolean | undefined;
   /** A region that takes no writes forwards this one, instead of refusing it. */
   readonly isForwardable?: boolean;
   /** How long to wait for `servedBy`, in place of the forwarder's default. */

@@ -76,9 +76,8 @@ export class RegionQuorums {
   }
 
   /** Asks only the regions to which no healthy link leads. @throws QuorumError `ServiceUnavailable` */
-  async demandReachable(quorum: Quorum): Promise<void> {
+  async demandReachable(quorum: Quorum, others = this.#othersOf(quorum)): Promise<void> {
     const { isLinked } = this.#options;
-    const others = this.#othersOf(quorum);
     if (1 + others.filter(({ name }) => isLinked(name)).length >= quorum.size) return;
     const answers = async (name: string, attempts: number): Promise<boolean> =>
       (await this.#exchange(name, [], [], attempts)) !== undefined;
@@ -93,10 +92,12 @@ export class RegionQuorums {
    * @throws QuorumError `RequestTimeout`
    */
   async confirm(quorum: Quorum, written: readonly Position[] = []): Promise<void> {
-    const after = [...(await this.#positionsOf(quorum)), ...written];
+    await this.#spread(quorum, this.#othersOf(quorum), [...(await this.#positionsOf(quorum)), ...written]);
+  }
+
+  async #spread(quorum: Quorum, others: readonly RegionRecord[], after: readonly Position[]): Promise<void> {
     const holds = ({ origin }: RegionRecord): boolean =>
       this.#heldBy(origin).covers(this.#options.engine.account, after);
-    const others = this.#othersOf(quorum);
     if (1 + others.filter(holds).length >= quorum.size) return;
     await this.#demand(quorum, others, async (region, attempts) => {
       if (!holds(region)) await this.#learn(region, quorum, after, attempts);
@@ -109,9 +110,28 @@ export class RegionQuorums {
    * @throws QuorumError `RequestTimeout`
    */
   async catchUpWith(name: string, scope: Omit<Quorum, 'size'>): Promise<void> {
-    const quorum = { ...scope, size: 2 };
     const region = this.#options.engine.account.regions.filter((one) => one.name === name);
-    await this.#demand(quorum, region, async (other, attempts) => {
+    await this.#catchUp({ ...scope, size: 2 }, region);
+  }
+
+  /**
+   * Waits until the region `name` has each write of the places whose quorum overlaps this one.
+   * @throws QuorumError
+   */
+  async collectIn(name: string, quorum: Quorum): Promise<void> {
+    const others = this.#othersOf(quorum);
+    const target = others.filter((one) => one.name === name);
+    await this.demandReachable(quorum);
+    if (target.length === 0) return this.#catchUp(quorum, others);
+    // This region and the target are two members of the quorum.
+    const [pair, rest] = [{ ...quorum, size: 2 }, others.filter((one) => one.name !== name)];
+    await this.demandReachable(pair, target);
+    if (quorum.size > 2) await this.#catchUp({ ...quorum, size: quorum.size - 1 }, rest);
+    await this.#spread(pair, target, await this.#positionsOf(quorum));
+  }
+
+  #catchUp(quorum: Quorum, others: readonly RegionRecord[]): Promise<void> {
+    return this.#demand(quorum, others, async (other, attempts) => {
       const theirs = await this.#learn(other, quorum, [], attempts);
       return theirs !== undefined && this.#options.shards.reach(theirs);
     });

@@ -3,12 +3,13 @@
  * count regions, and the LOCAL_ levels mean this region. Under `--strict` no level counts, as in Azure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { servingRegions } from '../../../account/index.ts';
+import { deciderOf, servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
 import {
   type InTransaction,
   majorityOf,
   type Place,
+  type Quorum,
   type RegionQuorums,
   type RequestContext,
 } from '../../../engine/index.ts';
@@ -47,7 +48,8 @@ export function readAtLevel(
   partitionsOf: ((request: Request) => readonly PartitionName[]) | undefined,
   read: () => Promise<Result>,
 ): Promise<Result> {
-  const size = table.keyspace.isSystem ? 1 : quorumSizeOf(request);
+  const isSerial = request.options.consistency?.endsWith('SERIAL') === true;
+  const size = table.keyspace.isSystem ? 1 : isSerial ? serialSizeOf(request, table) : quorumSizeOf(request);
   if (size === 1) return read();
   const partitions = partitionsOf?.(request) ?? [];
   const quorum = { size, places: partitions.length > 0 ? placesOf(partitions) : [{ path: table.path }] };
@@ -55,7 +57,28 @@ export function readAtLevel(
   const rowsOf = (result: Result): unknown => result.kind === 'rows' && result.rows;
   const isSame = (one: Result, other: Result): boolean => isDeepStrictEqual(rowsOf(one), rowsOf(other));
   request.onForward?.();
+  if (isSerial) return readSerially(request, quorum, read);
   return quorums.demandReachable(quorum).then(() => quorums.read(quorum, read, isSame));
+}
+
+/** How many regions a SERIAL read must meet. 1 if its decider is in the quorum of every write at QUORUM. */
+function serialSizeOf({ node: { context } }: Request, { path }: Table): number {
+  const { account } = context.engine;
+  const regions = servingRegions(account).length;
+  if (regions <= 2 || !account.multipleWriteRegions || imitatesAzure(context)) return 1;
+  return context.forwarder?.homeOf(path) === undefined ? majorityOf(regions) : 1;
+}
+
+/** The decider answers the read, so it must first get the plain writes that a quorum has. */
+async function readSerially(request: Request, quorum: Quorum, read: () => Promise<Result>): Promise<Result> {
+  const { engine } = request.node.context;
+  const decider = (): string => deciderOf(engine.account, { region: engine.region, isSerial: true }).region;
+  for (;;) {
+    const region = decider();
+    await quorumsOf(request).collectIn(region, quorum);
+    const result = await read();
+    if (decider() === region) return result;
+  }
 }
 
 /** Writes nothing if too few regions can be reached. A timeout does not undo the write. */

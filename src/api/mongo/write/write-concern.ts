@@ -4,8 +4,8 @@
  */
 import { servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { majorityOf, QuorumError, type RegionQuorums } from '../../../engine/index.ts';
-import { CODES, type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
+import { majorityOf, QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import { CODES, type Doc, doc, isNumeric, MongoError, toNumber } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 
 export interface WriteConcern {
@@ -33,6 +33,13 @@ export function writeConcernOf(operation: Operation): WriteConcern | undefined {
       `The write concern needs ${needed} regions, and the account has ${members}`,
     );
   return needed > 1 ? { replicas: needed - 1, timeoutMs } : undefined;
+}
+
+/** With `w: 1` or `w: 0`, a decided write does not wait for other regions. */
+export function majorityContextOf({ body }: Pick<Operation, 'body'>): Pick<RequestContext, 'awaitsMajority'> {
+  const concern = body.get('writeConcern');
+  const members = concern instanceof Map ? concern.get('w') : undefined;
+  return isNumeric(members) && toNumber(members) <= 1 ? { awaitsMajority: false } : {};
 }
 
 /** Holds the reply until enough regions have the command's writes. A timeout does not undo the writes. */

@@ -48,6 +48,22 @@ test.each([
   }
 });
 
+test.each([
+  ['ABC', 'A'],
+  ['ABC', 'C'],
+  ['ABCDE', 'A'],
+  ['ABCDE', 'B'],
+])('among %s, a SERIAL read in %s shows a write at QUORUM that the decider lacks', async (names, reader) => {
+  const { regions, send } = await open({ regions: [...names] });
+  const writer = names.at(names.length === 3 ? 1 : -1);
+  const slow = { delayMs: 8 * ONE_WAY_MS, jitterMs: 0, loss: 0, duplicate: 0, reorder: 0 };
+  for (const to of 'AB') regions.network.setLink(writer, to, slow);
+  for (const v of '123') {
+    await send(writer, 'QUORUM', update(v));
+    expect(await send(reader, 'SERIAL', SELECT)).toBe(v);
+  }
+});
+
 test('QUORUM takes one round trip, also while other rows change, and LOCAL_QUORUM none', async () => {
   const { regions, sending, send, roundTrips } = await open();
   await send('A', 'QUORUM', SELECT);
