@@ -45,6 +45,7 @@ import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
 import { NodeShards } from './routing/node-shards.ts';
 import { regionEndpoints } from './routing/region-endpoints.ts';
+import { ReturnCheck } from './routing/return-check.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
 import type { Shard } from './shard.ts';
 import type { SharedRegionOptions } from './shard-options.ts';
@@ -68,6 +69,7 @@ export class AccountNode {
   readonly #placement: NodeShards;
   readonly #apiNodes: RegionApiNodes;
   readonly #held: HeldShards;
+  readonly #return: ReturnCheck;
   #directory: Directory | undefined;
   /** The region to which the global Cassandra port leads, if this one takes no writes. */
   #writeRegion: string | undefined;
@@ -138,6 +140,7 @@ export class AccountNode {
       shards: this.shards,
       account: () => this.account,
     });
+    this.#return = new ReturnCheck({ region, progress: this.#placement.status });
     this.#apiNodes = new RegionApiNodes({
       ...common,
       address,
@@ -211,6 +214,14 @@ export class AccountNode {
     const { account } = this;
     const { region } = this.#options.shared;
     return account !== undefined && (isGone(account, region) || writeRegionFor(account, region) !== region);
+  }
+
+  /** Whether the global name may lead to this node. */
+  probeWritable(): boolean {
+    const { account } = this;
+    if (account !== undefined && this.isReady && !this.writesElsewhere) return this.#return.passes(account);
+    this.#return.noteOutage();
+    return false;
   }
 
   /** The node keeps its write region while that one serves: another may lack its clients' writes. */

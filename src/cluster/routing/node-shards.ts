@@ -1,5 +1,6 @@
 import { type AccountState, findRegion, shardCountOf } from '../../account/index.ts';
 import type { ShardCall, ShardOutcome, ShardTransport } from '../../engine/index.ts';
+import type { Progress } from '../../region/index.ts';
 import { NoResponseError } from '../../runtime/index.ts';
 import type { Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
@@ -41,6 +42,13 @@ export class NodeShards implements ShardTransport {
 
   readonly serve = async (call: ShardCall): Promise<ShardOutcome> =>
     this.#options.shards.get(call.shard)?.term?.shard.serve(call) ?? 'unreached';
+
+  /** The writes that a shard's leader has; undefined if none answers. */
+  readonly status = async (region: string, shard: number): Promise<Progress | undefined> => {
+    const leader = this.#leaderOf(region, shard);
+    if (leader === undefined || this.#options.faults.isCutFrom(region)) return undefined;
+    return this.#options.peers.call(leader, 'status', shard).catch(() => undefined);
+  };
 
   /** The shard whose APIs serve this node's clients. It rarely changes, which keeps their connections. */
   front(): Shard | undefined {

@@ -61,7 +61,7 @@ export async function listenForClients(
     trusted,
     isWarm,
     isReady,
-    isWritable: () => isReady() && node()?.writesElsewhere === false,
+    isWritable: () => node()?.probeWritable() === true,
   };
   const handle: HttpHandler = (request) => {
     const serving = node();
