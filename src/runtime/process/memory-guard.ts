@@ -31,7 +31,7 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
   if (budget === undefined) return;
   processMemory.budget = budget;
   const limit = budget.bytes / budget.processes;
-  const usedBytes = anonymousMeter();
+  const usedBytes = residentMeter(budget.processes);
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as () => void;
   let leastHeld = 0;
@@ -64,13 +64,14 @@ function heldBytes(): number {
   return heap.used_heap_size + heap.external_memory;
 }
 
-/** Only Linux tells anonymous memory from mapped files, which the system can evict. */
-function anonymousMeter(): () => number {
+/** The server's processes share the program's mapped files, which only Linux tells from other memory. */
+function residentMeter(processes: number): () => number {
   if (process.platform !== 'linux') return () => process.memoryUsage.rss();
   // The file stays open, so that a sample needs no free descriptor.
   const [file, buffer] = [openSync('/proc/self/status', 'r'), Buffer.alloc(4096)];
   return () => {
     const text = buffer.toString('latin1', 0, readSync(file, buffer, 0, buffer.length, 0));
-    return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(text)?.[1]) || process.memoryUsage.rss();
+    const [, own, mapped] = /^RssAnon:\s*(\d+) kB\s*RssFile:\s*(\d+)/m.exec(text) ?? [];
+    return 1024 * (Number(own) + Number(mapped) / processes) || process.memoryUsage.rss();
   };
 }
