@@ -6,6 +6,7 @@ import {
   CREDENTIALS_OPTIONS,
   environment,
   INIT_OPTIONS,
+  misspelledVariables,
   NODE_OPTIONS,
   type OptionTable,
   readClusterFlags,
@@ -37,6 +38,7 @@ function command<T extends OptionTable>(
       return fail(2, [
         takesFolder ? 'name one folder for the credentials' : `unexpected argument '${flags.positionals[0]}'`,
       ]);
+    for (const line of misspelledVariables(environment())) createLogger(flags.start, terminal.err).warn(line);
     return run(flags, terminal).then(
       () => 0,
       (error) => fail(1, [messageOf(error)]),

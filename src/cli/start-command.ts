@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import type { Readable } from 'node:stream';
 import { AssertionError, type Logger } from '../base/index.ts';
-import { environment, readOptions, type StartOptions } from '../config/index.ts';
+import { environment, misspelledVariables, readOptions, type StartOptions } from '../config/index.ts';
 import type { RunningServer, ServerConsole } from '../server/index.ts';
 import { firstStopSignal } from './stop-signals.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
@@ -51,6 +51,7 @@ export async function serve(
     // Without `execve`, the launcher cannot add this flag.
     if (!process.execArgv.some((flag) => flag.startsWith('--initial-old-space-size'))) keepHeapFloor();
     const logger = createLogger(options, terminal.err);
+    for (const line of misspelledVariables(environment())) logger.warn(line);
     let isStarting = true;
     void stopped.then(() => {
       if (isStarting)

@@ -36,6 +36,7 @@ export { type Environment, readFlags } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, MANAGEMENT_OFFSET, managementUrl } from './management-url.ts';
 export { chooseMemoryBudget } from './memory-budget.ts';
+export { misspelledVariables } from './misspelled-variables.ts';
 export { isObjectUrl, objectVariablesOf, readObjectLocation } from './object-location.ts';
 export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
