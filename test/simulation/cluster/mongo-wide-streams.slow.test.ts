@@ -93,7 +93,8 @@ test('a stream on 100 collections keeps their order, has short tokens and reads 
     const events = await eventsOf(run, cursor);
     const brief = (all) => all.map(({ documentKey, operationType }) => documentKey?._id ?? operationType);
     expect(brief(events)).toEqual([...range(0, 120), 'drop']);
-    expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(7_500);
+    // Each collection's position is sealed, so that it shows a rollback, and a seal does not compress.
+    expect(Math.max(...events.map(({ _id }) => _id._data.length))).toBeLessThan(13_000);
     for (const at of [0, 7, 64, 119]) {
       const resumed = await watch(run, 1, { resumeAfter: events[at]._id });
       expect(brief(await eventsOf(run, resumed))).toEqual(brief(events.slice(at + 1)));
