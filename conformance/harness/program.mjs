@@ -43,10 +43,11 @@ export async function cleanUp() {
  * Starts any program, which ends with the test file or the process. `exited` resolves with `{ code, signal }`,
  * and `output` has the last lines of `stdout` and `stderr`.
  */
-export function startProcess([program, ...argv], { env, hasIpc = false, input = 'ignore' } = {}) {
+export function startProcess([program, ...argv], { env, cwd, hasIpc = false, input = 'ignore' } = {}) {
   const child = spawn(program, argv, {
     stdio: [input, 'pipe', 'pipe', ...(hasIpc ? ['ipc'] : [])],
     env: { ...process.env, ...env },
+    cwd,
   });
   running.add(child);
   child.once('close', () => running.delete(child));
@@ -80,13 +81,13 @@ export async function readyLine({ child, exited, output }, isReady, msMax = STAR
 }
 
 /** Starts any command of `orrery`. `launcher` is a command that execs the rest of its command line. */
-export function launch(argv, env = {}, launcher = []) {
-  return startProcess([...launcher, process.execPath, MAIN, ...argv], { env });
+export function launch(argv, env = {}, launcher = [], cwd = undefined) {
+  return startProcess([...launcher, process.execPath, MAIN, ...argv], { env, cwd });
 }
 
 /** Runs any command of `orrery` to its end. */
-export async function runCommand(argv, env) {
-  const { child, exited, output } = launch(argv, env);
+export async function runCommand(argv, env, cwd = undefined) {
+  const { child, exited, output } = launch(argv, env, [], cwd);
   const late = `orrery ${argv[0]} does not end`;
   const exit = await within(START_MS_MAX, exited, late).finally(() => child.kill('SIGKILL'));
   return { ...exit, stdout: output.stdout.join('\n'), stderr: output.stderr.join('\n') };

@@ -6,7 +6,6 @@ import { buffer } from 'node:stream/consumers';
 import { TableClient } from '@azure/data-tables';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { CREATE_KEYSPACE, cassandraClients } from '../harness/cassandra.ts';
-import { IS_CLUSTER } from '../harness/deployment.ts';
 import { FaultClient } from '../harness/fault-client.ts';
 import { mongoClients } from '../harness/mongo.ts';
 import { connect, KEY, SDKS } from '../harness/sdks.ts';
@@ -67,6 +66,7 @@ const APIS = {
       name: `bank/${id}`,
       transact: () => commit([...transfer, ...move]),
       transfer: () => commit(transfer),
+      move: () => commit(move),
     };
   },
   async mongo(server, id) {
@@ -88,7 +88,11 @@ const APIS = {
         }),
       );
     const insert = () => accounts.insertMany(numbers.slice(0, 20).map((_id) => ({ _id, balance: 0 })));
-    return { name: `m/${id}`, transact, insert };
+    const view = async () => {
+      await client.db('m').createCollection(`${id}View`, { viewOn: id, pipeline: [{ $unset: 'note' }] });
+      return `m/${id}View`;
+    };
+    return { name: `m/${id}`, transact, insert, view };
   },
   async table(server, id) {
     const table = TableClient.fromConnectionString(server.apis.table, id, { allowInsecureConnection: true });
@@ -128,6 +132,17 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     expect([balances.length, balances.filter((balance) => balance !== 100)]).toEqual([COUNT, []]);
   });
 
+  test('an export of a view shows its source at its start, or fails', async () => {
+    const { view, transact } = await APIS.mongo(server, 'viewed');
+    const name = await view();
+    const { code, balances, stderr } = await exportOf(name, transact);
+    expect(code, stderr).toBe(0);
+    expect([balances.length, balances.filter((balance) => balance !== 100)]).toEqual([COUNT, []]);
+    const faults = new FaultClient(server.management);
+    const lost = await exportOf(name, () => faults.kill('A').then(() => faults.start('A')));
+    expect(lost).toMatchObject({ code: 1, stderr: expect.stringContaining('not read from one snapshot') });
+  });
+
   test('an export that loses its snapshot fails only if a transaction has committed', async () => {
     const { name, transact } = await APIS.nosql(server, 'restarted');
     const faults = new FaultClient(server.management);
@@ -143,10 +158,9 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
     const target = await ServerProcess.start({ flags: ['--regions=A'] });
     onTestFinished(() => target.dispose());
     const folder = await makeDataFolder();
+    const linkTo = (endpoint) => `AccountEndpoint=${endpoint};AccountKey=${KEY}`;
     const copy = async (name, between) => {
-      const [from, to] = [await pausing(server, between), target.endpoint].map(
-        (endpoint) => `AccountEndpoint=${endpoint};AccountKey=${KEY}`,
-      );
+      const [from, to] = [await pausing(server, between), target.endpoint].map(linkTo);
       return runCommand([
         'copy',
         name,
@@ -156,14 +170,18 @@ describe.each([{ flags: [] }, { flags: ['--workers=2'] }])('with the flags $flag
       ]);
     };
     const plain = await APIS.mongo(server, 'plain');
-    // Across shards, an ordered insert commits as a transaction.
-    if (flags.length === 0 && !IS_CLUSTER)
-      expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
+    expect(await copy(plain.name, plain.insert)).toMatchObject({ code: 0 });
     const whole = await APIS.nosql(server, 'transfer');
     expect(await copy(whole.name, whole.transfer)).toMatchObject({ code: 0 });
     const { balances } = await exported(whole.name, target.endpoint);
     expect(balances.filter((balance) => balance !== 100).sort()).toEqual([117, 83]);
     for (const { name, transact } of [await APIS.nosql(server, 'move'), await APIS.mongo(server, 'spread')])
       expect(await copy(name, transact)).toMatchObject({ code: 1, stderr: expect.stringMatching(PART) });
+    // Without --state, the second run would begin anew, and could not see the deleted item.
+    const { name, move } = await APIS.nosql(server, 'stray');
+    const ends = [`--from=${linkTo(await pausing(server, move))}`, `--to=${linkTo(target.endpoint)}`];
+    const run = () => runCommand(['copy', name, ...ends], {}, folder);
+    expect(await run()).toMatchObject({ code: 1, stderr: expect.stringMatching(PART) });
+    expect(await run()).toMatchObject({ code: 1, stderr: expect.stringContaining('stay in the target') });
   });
 });

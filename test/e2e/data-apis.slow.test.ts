@@ -212,7 +212,10 @@ test('any rows return from JSON, and from the CSV of cqlsh', async () => {
     await cql(`INSERT INTO any (k, n, ${columns}) VALUES (${n % 4}, ${n}, ${values})`);
   await cql("UPDATE any SET s = 'shared' WHERE k IN (1, 9)");
   await expectReturn('k/any', cells);
-  // In CSV, a value of no bytes is null.
+  expect(await source.run('export', 'k/any', '--to', join(folder, 'empty.csv'))).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('cannot tell an empty int of zero bytes from null'),
+  });
   await cql(`UPDATE any SET c6 = 1 WHERE k IN (0, 1, 2, 3) AND n IN (${[...Array(40).keys()]})`);
   await expectReturn('k/any', cells, 'csv');
   await cql('CREATE TABLE hits (page text PRIMARY KEY, n counter)');

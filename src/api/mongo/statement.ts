@@ -95,12 +95,21 @@ async function runInDatabase(
     key: { key: '', isReadOnly: statement.isReadOnly === true },
   };
   const operation = new Operation(services, client, body);
+  if (statement.transaction !== undefined) operation.snapshot = readingFrom(services, statement.transaction);
   const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
   const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
   // The reply may hold documents that are already encoded.
   const decoding = decodeSteps(encodeDocument(result), { containers: Infinity }, 'document');
   const reply = await new WorkBudget(services.scheduler).finish(decoding);
   return { reply: new Fields('reply', reply), charge: operation.charge };
+}
+
+/** The snapshot that an export has opened. */
+function readingFrom({ engine: { items } }: Services, transaction: string): Operation['snapshot'] {
+  return {
+    scan: (request) => items.scan({ ...request, transaction }),
+    readMany: (request) => items.readMany({ ...request, transaction }),
+  };
 }
 
 function* commandOf({ container, text, continuation }: Statement): Steps<Doc> {

@@ -17,6 +17,7 @@ import {
 import {
   CODES,
   type Doc,
+  decodeDocument,
   doc,
   extendedTextSteps,
   firstName,
@@ -34,6 +35,7 @@ import type { Collection } from './catalog/collection.ts';
 import { collectionNameOf } from './catalog/namespace.ts';
 import { Fields } from './fields.ts';
 import type { Services } from './operation.ts';
+import { isInsertResult } from './write/inserted-positions.ts';
 
 /** Runs a command in the statement's database. A collection that `create` makes gets the throughput. */
 export type RunCommand = (
@@ -86,11 +88,12 @@ export class DocumentTransfer implements ItemTransfer {
 
   describe(): JsonObject {
     if (this.#name === '') return {};
-    const { options, indexes, shardKey } = this.#collection;
+    const { options, indexes, shardKey, view } = this.#collection;
     const specs = indexes.map(({ spec }) => spec).filter((spec) => spec.get('name') !== '_id_');
     return {
       keyFields: [...new Set(['_id', shardKey?.split('.')[0] ?? '_id'])],
       partitionKey: shardKey ?? null,
+      isView: view !== undefined,
       settings: toFileText(doc({ options, indexes: specs })),
       parts: [
         ['options', toFileText(doc({ create: this.#name, ...Object.fromEntries(options) }))],
@@ -162,6 +165,11 @@ export class DocumentTransfer implements ItemTransfer {
     const documents = cursor?.array('firstBatch') ?? cursor?.array('nextBatch') ?? [];
     const next = cursor?.count('id');
     return { documents, continuation: next ? `${next}+${skip + documents.length}` : undefined };
+  }
+
+  /** Every transaction has a retry record. An ordered insert also commits over several partitions. */
+  isTransaction(result: string): boolean {
+    return result !== '' && !isInsertResult(decodeDocument(Buffer.from(result, 'base64')));
   }
 
   /** An ordered insert commits many documents at once, so it is tried first. It stops at its first error. */

@@ -105,8 +105,8 @@ export interface Statement {
 
 /** A step of an import, export or copy; see `transfer.ts`. */
 export interface Transfer {
-  readonly action: 'describe' | 'create' | 'read' | 'write';
-  /** For `write`: one JSON text for each item. */
+  readonly action: 'describe' | 'create' | 'read' | 'write' | 'classify';
+  /** For `write`: one JSON text for each item. For `classify`: see `ItemTransfer.isTransaction`. */
   readonly rows: readonly string[];
   readonly keepsExisting: boolean;
   /** The rows are in stored form. Without this, the API tells that form from its own. */

@@ -38,6 +38,11 @@ export interface ItemTransfer {
   read(asCells: boolean): Promise<Omit<StatementResult, 'charge'>>;
   /** Each row is written on its own, and a repeated write is harmless. */
   write(transfer: Transfer): Promise<RowOutcome[]>;
+  /**
+   * Whether the client asked for a commit over several partitions to be atomic; by default it did. `result`
+   * is that of the commit's retry record in base64, or empty.
+   */
+  isTransaction?(result: string): boolean;
 }
 
 export const CREATED: RowOutcome = { statusCode: 201 };
@@ -58,6 +63,8 @@ export async function runTransfer(
 ): Promise<StatementResult> {
   const { action, definition } = transfer;
   if (action === 'read') return { ...(await api.read(transfer.asCells)), charge: api.charge };
+  if (action === 'classify')
+    return { rows: transfer.rows.map((result) => api.isTransaction?.(result) ?? true), charge: 0 };
   const schema = action === 'describe' ? textIn(definition, 'schema') : undefined;
   if (schema !== undefined && api.describeSchema) return { rows: [api.describeSchema(schema)], charge: 0 };
   if (action === 'describe')

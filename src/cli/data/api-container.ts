@@ -23,6 +23,8 @@ export interface Description {
   readonly parts?: readonly SchemaPart[];
   /** MongoDB only: its `options` and `indexes`, in Extended JSON. */
   readonly settings?: string;
+  /** MongoDB only. */
+  readonly isView?: boolean;
   /** Cassandra only. */
   readonly properties?: Json;
   readonly columns?: readonly CqlColumn[];

@@ -38,7 +38,7 @@ async function run(invocation: Invocation<typeof EXPORT_OPTIONS>): Promise<numbe
   const storedKey = found.paths?.join(',');
   const key = description ? (description.partitionKey ?? undefined) : storedKey;
   const isCql = through?.api === 'cassandra' && format === 'csv';
-  const whole = new WholeRead(client, invocation);
+  const whole = new WholeRead(client, invocation, description?.isView);
   await whole.begin({ snapshot: true });
   const progress = await startProgress(terminal, !json && to !== '-', () => countItems(client, link));
   let exported = 0;

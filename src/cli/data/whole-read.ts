@@ -18,14 +18,14 @@ export class WholeRead {
   readonly #gaps: string[] = [];
   readonly #noted = new Set<TransactionKind>();
   readonly #client: SqlClient;
-  readonly #name: ContainerName;
+  readonly #name: ContainerName & { readonly isView: boolean };
   #snapshot: string | undefined;
   /** In the container's log; undefined if the server tells none, or has trimmed it. */
   #position: string | undefined;
 
-  constructor(client: SqlClient, { database, container }: ContainerName) {
+  constructor(client: SqlClient, { database, container }: ContainerName, isView = false) {
     this.#client = client;
-    this.#name = { database, container };
+    this.#name = { database, container, isView };
   }
 
   /** Whether the target of a copy may have items that a transaction has deleted. */
@@ -55,6 +55,9 @@ export class WholeRead {
 
   /** Notes a gap if the pages had no snapshot, and such a transaction has committed since the last call. */
   async checkTransactions(kinds: readonly TransactionKind[]): Promise<void> {
+    // A view has no order of its own, so even a plain write may have shifted its pages.
+    if (this.#name.isView && this.#snapshot === undefined)
+      return this.#noteGap(`is a view, and was not read from one snapshot; ${ADVICE.several}`);
     for (let isAll = this.#snapshot !== undefined; !isAll && this.#position !== undefined; ) {
       const response = await this.#send('transactions', { position: this.#position });
       // The log has been trimmed past the position, so any transaction may have committed.

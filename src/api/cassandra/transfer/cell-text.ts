@@ -12,7 +12,8 @@ const STRING = /'[^']*(?:''[^']*)*'|"[^"\\]*(?:\\.[^"\\]*)*"/y;
 const BARE = { key: /(?:[^,:\])}]|:(?=[\da-f:]))*/y, name: /[^,:}]*/y, value: /[^,\])}]*/y };
 
 export function cellText(type: CqlType, value: Json): string {
-  if (type.kind === 'boolean' && value !== '') return value ? 'True' : 'False';
+  if (value === '') return emptyText(type);
+  if (type.kind === 'boolean') return value ? 'True' : 'False';
   if (type.kind === 'timestamp') return formatValue(type, value).replace(/Z$/, '+0000');
   if (type.scalar) return formatValue(type, value);
   const parts = (value as Json[]).map((part, index) => {
@@ -23,6 +24,14 @@ export function cellText(type: CqlType, value: Json): string {
   });
   const [open, close] = BRACKETS[type.kind] ?? '{}';
   return open + parts.join(', ') + close;
+}
+
+/** CQL lets a value of any native type have zero bytes. */
+function emptyText(type: CqlType): string {
+  if (type.kind === 'text' || type.kind === 'ascii') return '';
+  return refuse(
+    `CSV cannot tell an empty ${typeName(type)} of zero bytes from null; export the table as JSON`,
+  );
 }
 
 function literal(type: CqlType, value: Json): string {

@@ -3,7 +3,8 @@
  * acknowledged before its start, and whole transactions.
  *
  * An export reads one snapshot. A copy reads the change feed, as does an export whose snapshot was lost, and
- * both then ask which kinds of transactions have committed meanwhile.
+ * both then ask which kinds of transactions have committed meanwhile. A view (`isView` in the body) may read
+ * any container of its database.
  */
 import { clusterVersionOf, regionsWithOwnWrites, shardOf } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
@@ -19,6 +20,7 @@ interface VersionDetails {
   readonly operationType: string;
   readonly timeToLiveExpired?: boolean;
   readonly sharing?: 'part' | 'statement';
+  readonly commit?: { readonly result: string };
   readonly entry: { readonly rangeId: string; readonly origin: number; readonly n: number };
 }
 
@@ -33,15 +35,20 @@ const VERSIONS_PER_PAGE = 1000;
 
 /** Waits for the container's acknowledged writes. The rows are the regions whose writes may be missing. */
 export const beginRead: WholeReadRoute = async (service, path, body) => {
-  const rows = await lackedRegions(service, path);
+  const paths = sourcesOf(service.engine, path, body);
+  const rows = await lackedRegions(service, paths);
   if (clusterVersionOf(service.engine.account) < SNAPSHOTS_VERSION) return { rows };
   const { etag: position } = await versionsFrom(service, path, { kind: 'now' });
-  return { rows, position, snapshot: body.snapshot === true ? await openSnapshot(service, path) : undefined };
+  return {
+    rows,
+    position,
+    snapshot: body.snapshot === true ? await openSnapshot(service, paths) : undefined,
+  };
 };
 
 export const endRead: WholeReadRoute = async ({ engine }, path, body) => {
   const transaction = snapshotNamed(textOf(body, 'snapshot'));
-  const shards = [...anchorsOf(engine, path).keys()];
+  const shards = [...anchorsOf(engine, sourcesOf(engine, path, body)).keys()];
   await Promise.allSettled(shards.map((shard) => engine.items.endTransaction({ path, shard, transaction })));
   return { rows: [] };
 };
@@ -58,9 +65,29 @@ export const readTransactions: WholeReadRoute = async (service, path, body) => {
     entries.set(name, versions);
     versions.push(details);
   }
-  const rows = [...new Set([...entries.values()].flatMap(kindsOf))];
+  const rows = [...new Set((await transactionsAmong(service, path, [...entries.values()])).flatMap(kindsOf))];
   return { rows, position: page.etag, isAll: page.isAll, charge: page.charge };
 };
+
+/** The API knows which of its commits over several partitions it has only joined for speed. */
+async function transactionsAmong(
+  { engine, runStatement }: Service,
+  path: ContainerPath,
+  entries: readonly VersionDetails[][],
+): Promise<readonly VersionDetails[][]> {
+  const api = engine.resources.containerOf(path).definition.model?.api;
+  const parts = entries.filter(([first]) => first?.sharing === 'part');
+  if (api === undefined || runStatement === undefined || parts.length === 0) return entries;
+  const rows = parts.map((versions) => versions.find(({ commit }) => commit)?.commit?.result ?? '');
+  const unused = { definition: {}, keepsExisting: false, isStored: false, asCells: false };
+  const answer = await runStatement(api, {
+    ...path,
+    text: '',
+    transfer: { action: 'classify', rows, ...unused },
+  });
+  const plain = new Set(parts.filter((_, at) => answer.rows[at] === false));
+  return entries.filter((versions) => !plain.has(versions));
+}
 
 function kindsOf(versions: readonly VersionDetails[]): TransactionKind[] {
   const kinds: TransactionKind[] = versions.some(({ sharing }) => sharing === 'part') ? ['parts'] : [];
@@ -74,12 +101,23 @@ function versionsFrom({ engine }: Service, path: ContainerPath, start: ChangeSta
   return engine.items.changes({ path, start, ...all });
 }
 
-async function lackedRegions({ engine, forwarder }: Service, path: ContainerPath): Promise<string[]> {
-  const writers = regionsWithOwnWrites(engine.account, engine.resources.containerOf(path));
+function sourcesOf({ resources }: Service['engine'], path: ContainerPath, body: JsonObject): ContainerPath[] {
+  if (body.isView !== true) return [path];
+  return resources.listContainers(path.database).map(({ id }) => ({ ...path, container: String(id) }));
+}
+
+async function lackedRegions(
+  { engine, forwarder }: Service,
+  paths: readonly ContainerPath[],
+): Promise<string[]> {
+  const writers = paths.flatMap((path) =>
+    regionsWithOwnWrites(engine.account, engine.resources.containerOf(path)),
+  );
+  const places = paths.map((path) => ({ path }));
   const others = [...new Set(writers.map(({ name }) => name))].filter((name) => name !== engine.region);
   const lacked = others.map(async (name) => {
     try {
-      await forwarder?.quorums.catchUpWith(name, { places: [{ path }], timeoutMs: CATCH_UP_MS });
+      await forwarder?.quorums.catchUpWith(name, { places, timeoutMs: CATCH_UP_MS });
       return [];
     } catch (error) {
       if (error instanceof QuorumError) return [name];
@@ -90,7 +128,7 @@ async function lackedRegions({ engine, forwarder }: Service, path: ContainerPath
 }
 
 /** Undefined if the container's shards could not open one snapshot together. */
-async function openSnapshot(service: Service, path: ContainerPath): Promise<string | undefined> {
+async function openSnapshot(service: Service, paths: readonly ContainerPath[]): Promise<string | undefined> {
   const name = service.runtime.uuid();
   const shards = new SnapshotShards(
     { ...service, onFault: (error) => service.warn(`a snapshot was not released: ${error}`) },
@@ -98,7 +136,7 @@ async function openSnapshot(service: Service, path: ContainerPath): Promise<stri
     { together: (needed) => needed },
   );
   try {
-    await shards.enter(anchorsOf(service.engine, path));
+    await shards.enter(anchorsOf(service.engine, paths));
     if (!shards.isSkewed) return name;
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
@@ -107,9 +145,13 @@ async function openSnapshot(service: Service, path: ContainerPath): Promise<stri
   return undefined;
 }
 
-function anchorsOf({ resources }: Service['engine'], path: ContainerPath): Map<number, Anchor> {
-  const record = resources.containerOf(path);
-  return new Map(record.partitions.map((one) => [shardOf(record, one), { path, epkRange: one.range }]));
+function anchorsOf({ resources }: Service['engine'], paths: readonly ContainerPath[]): Map<number, Anchor> {
+  const anchors = new Map<number, Anchor>();
+  for (const path of paths) {
+    const record = resources.containerOf(path);
+    for (const one of record.partitions) anchors.set(shardOf(record, one), { path, epkRange: one.range });
+  }
+  return anchors;
 }
 
 function textOf(body: JsonObject, name: string): string {
