@@ -100,6 +100,9 @@ export interface Fencing {
   readonly fences: Readonly<Record<PartitionNumber, readonly Fence[]>>;
 }
 
+/** The region that decides all writes, or false if no region decides any, so that all of them merge. */
+export type Home = string | false;
+
 export interface DatabaseRecord {
   readonly id: string;
   readonly rid: string;
@@ -112,8 +115,8 @@ export interface DatabaseRecord {
   readonly model?: Model;
   /** Where one of its unsharded MongoDB collections has last moved to; see shards/homes.ts. */
   readonly shard?: number;
-  /** The home region of those of its containers that have none of their own. */
-  readonly home?: string;
+  /** The home of those of its containers that have none of their own. */
+  readonly home?: Home;
 }
 
 /** One partition set: the same range in every region. */
@@ -193,8 +196,8 @@ export interface ContainerRecord {
   readonly definition: ContainerDefinition;
   /** Covers the whole key space, in ascending range order. */
   readonly partitions: readonly PartitionRecord[];
-  /** The container's own home region; read it through `homeOf`. */
-  readonly home?: string;
+  /** The container's own home; read it through `homeOf` and `mergesAll`. */
+  readonly home?: Home;
   /** Set while a home is in effect, also an inherited one; read it through `deciderOf`. */
   readonly term?: Term;
   /** Splits in progress; undefined if empty. */
@@ -349,7 +352,7 @@ export interface AccountState {
   /** While a home changes: the database or container, and the home that it gets back after a failure. */
   readonly homeChange?: {
     readonly rid: string;
-    readonly former: string | null;
+    readonly former: Home | null;
     readonly revision: number;
   } | null;
   /** The containers whose home is about to move, and whether new long requests on them wait for that. */

@@ -1,8 +1,15 @@
 import { CLIENT_OPTIONS, environment, HOME_OPTIONS, readFlags } from '../config/index.ts';
-import type { NamedHome } from '../deployment/index.ts';
+import type { NamedHome, NamedMerge } from '../deployment/index.ts';
 import { homeTarget } from './management-client.ts';
 import { carryOut, type Order } from './order.ts';
 import { printable, refuse, type Terminal } from './terminal.ts';
+
+interface Changed {
+  readonly region: string | null;
+  readonly merge?: true;
+  readonly inherits?: string;
+  readonly inheritsMerge?: true;
+}
 
 /** Runs `orrery home …` and returns the exit code. */
 export async function home(argv: readonly string[], terminal: Terminal): Promise<number> {
@@ -14,15 +21,18 @@ export async function home(argv: readonly string[], terminal: Terminal): Promise
   const [path, region, extra] = positionals;
   const found = [...problems];
   if (extra !== undefined) found.push(`unexpected argument '${extra}'; names with spaces need quotes`);
-  if (path === undefined && values.none) found.push('--none needs DATABASE or DATABASE/CONTAINER');
-  if (path !== undefined && values.none === (region !== undefined))
-    found.push(`home ${path} needs either a region or --none`);
-  if (found.length === 0) return carryOut(path === undefined ? LIST : change(path, region), values, terminal);
+  const flags = (['none', 'merge'] as const).filter((flag) => values[flag]);
+  if (path === undefined)
+    found.push(...flags.map((flag) => `--${flag} needs DATABASE or DATABASE/CONTAINER`));
+  else if (flags.length + Number(region !== undefined) !== 1)
+    found.push(`home ${path} needs either a region, --merge or --none`);
+  const choice = values.merge ? { merge: true } : { region: region ?? null };
+  if (found.length === 0) return carryOut(path === undefined ? LIST : change(path, choice), values, terminal);
   refuse(terminal, values.json, found);
   return 2;
 }
 
-export function pathOfHome({ database, container }: NamedHome): string {
+export function pathOfHome({ database, container }: Omit<NamedHome, 'region'>): string {
   return printable(container === undefined ? database : `${database}/${container}`);
 }
 
@@ -30,18 +40,20 @@ const LIST: Order = {
   method: 'GET',
   path: '/homes',
   tell(answer) {
-    const homes = answer as readonly NamedHome[];
+    const homes = answer as readonly (NamedHome | NamedMerge)[];
     if (homes.length === 0) return ['no database or container has a home'];
     const width = Math.max(...homes.map((one) => pathOfHome(one).length));
-    return homes.map((one) => `${pathOfHome(one).padEnd(width)}  ${one.region}`);
+    return homes.map((one) => `${pathOfHome(one).padEnd(width)}  ${'region' in one ? one.region : 'merges'}`);
   },
 };
 
-function change(path: string, wanted: string | undefined): Order {
+function change(path: string, choice: object): Order {
   const tell = (answer: unknown) => {
-    const { region, inherits } = answer as { region: string | null; inherits?: string };
+    const { region, inherits, merge, inheritsMerge } = answer as Changed;
+    if (merge) return [`every write of ${path} is local`];
+    if (inheritsMerge) return [`every write of ${path} is local, as in its database`];
     if (region !== null) return [`the home of ${path} is ${region}`];
     return [inherits ? `${path} has the home of its database, ${inherits}` : `${path} has no home`];
   };
-  return { method: 'POST', path: '/homes', body: { ...homeTarget(path), region: wanted ?? null }, tell };
+  return { method: 'POST', path: '/homes', body: { ...homeTarget(path), ...choice }, tell };
 }

@@ -72,11 +72,12 @@ export const COMMANDS: readonly Command[] = [
   },
   {
     name: 'home',
-    summary: 'Let one region decide all writes of a database or container.',
+    summary: 'Choose which writes of a database or container one region decides.',
     usage: [
-      ['orrery home', 'List the homes.'],
+      ['orrery home', 'List the homes, and what merges.'],
       ['orrery home DATABASE[/CONTAINER] REGION', 'Set or move a home, without losing a write.'],
-      ['orrery home DATABASE[/CONTAINER] --none', 'Remove a home.'],
+      ['orrery home DATABASE[/CONTAINER] --merge', 'Keep every write local.'],
+      ['orrery home DATABASE[/CONTAINER] --none', 'Bring back the default.'],
     ],
     example: 'orrery home shop/stock "North Europe"',
     options: { ...HOME_OPTIONS, ...CLIENT_OPTIONS },

@@ -208,7 +208,13 @@ export const HOME_OPTIONS = {
     type: 'switch',
     default: false,
     variable: false,
-    help: "Remove the home. A container then has its database's, if there is one.",
+    help: 'Remove the home or --merge. A container then follows its database.',
+  },
+  merge: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Keep every write local, also one with a condition, as Azure does.',
   },
 } as const satisfies OptionTable;
 

@@ -17,7 +17,7 @@
  * Read `region-changes.ts` first, then `local-deployment.ts`.
  */
 
-export type { NamedHome } from '../account/index.ts';
+export type { NamedHome, NamedMerge } from '../account/index.ts';
 export { ApiConnections, type ApiTarget, endStale, staysOpen } from './api-connections.ts';
 export {
   type ApiListeners,

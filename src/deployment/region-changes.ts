@@ -13,6 +13,7 @@ import {
   displayedRegionName,
   findRegion,
   foldedRegionName,
+  type Home,
   movedHomes,
   type RegionRecord,
   type RegionRole,
@@ -388,7 +389,7 @@ export class RegionChanges {
     }
   }
 
-  setHome(rid: string, region: string | null): Promise<void> {
+  setHome(rid: string, region: Home | null): Promise<void> {
     const handovers = this.#handovers;
     assert(handovers !== undefined, 'homes belong to the whole account');
     return this.#turns.take(() => handovers.setHome(rid, region));

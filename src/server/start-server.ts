@@ -9,6 +9,7 @@ import {
   type Directory,
   findRegion,
   type NamedHome,
+  type NamedMerge,
   openEmbeddedDirectory,
   raiseClusterVersion,
 } from '../account/index.ts';
@@ -60,7 +61,7 @@ import {
 } from './stored-account.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';
 
-type AddHome = (home: NamedHome) => Promise<void>;
+type AddHome = (home: NamedHome | NamedMerge) => Promise<void>;
 
 export interface ServerConsole {
   /** Given by a caller that owns the process. It runs before the regions open. */

@@ -35,7 +35,15 @@ test.each([{}, { workers: 2 }])(
       expect(await run('home')).toBe(SEEDED);
       expect(await run('home shop/stock --none')).toBe('shop/stock has the home of its database, A');
       expect(await run('home shop b')).toBe('the home of shop is B');
-      expect(await run('home shop', 2)).toContain('either a region or --none');
+      expect(await run('home shop', 2)).toContain('either a region, --merge or --none');
+      expect(await run('home shop A --merge', 2)).toContain('either a region, --merge or --none');
+      expect(await run('home shop --merge')).toBe('every write of shop is local');
+      expect(await run('home shop/stock --none')).toBe(
+        'every write of shop/stock is local, as in its database',
+      );
+      await db.setHome('shop/stock', { merge: true });
+      expect(await run('home')).toBe('shop        merges\nshop/stock  merges');
+      await db.setHome('shop/stock', null);
       await expect(db.setHome('shop/absent', 'A')).rejects.toThrow("no container 'absent'");
       await expect(db.setHome('shop', 'Z')).rejects.toThrow("no region 'Z'");
       await db.setHome('shop', null);
@@ -45,6 +53,26 @@ test.each([{}, { workers: 2 }])(
       await run('regions online B');
     });
     await withServer(options, async (run) => expect(await run('home')).toBe('shop        A\nshop/stock  A'));
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'a seed and a restore carry the choice to merge, also under --strict',
+  async () => {
+    const [from, seed] = [`${own.data}/backup`, `${own.data}/seed.json`];
+    const write = (carts) =>
+      writeFileSync(seed, JSON.stringify({ databases: [{ id: 'shop', merge: true, containers: [carts] }] }));
+    write({ id: 'carts', merge: true });
+    await withServer({ seed, strict: true }, async (run) => {
+      await run(`backup --to ${from}`);
+      await run(`restore shop --from ${from} --as whole`);
+      expect((await run('home')).split(/\s+/).join(' ')).toBe(
+        'shop merges whole merges shop/carts merges whole/carts merges',
+      );
+    });
+    write({ id: 'carts', merge: true, home: 'A' });
+    await expect(start({ regions: 'A,B', seed })).rejects.toThrow(/shop\/carts.*either a region or merge/);
   },
   TIMEOUT_MS,
 );

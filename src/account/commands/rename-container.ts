@@ -25,7 +25,7 @@ export function renameContainer(
   const home = [old, ...replaced, holder].find((one) => one?.home !== undefined)?.home;
   // The region that has filled a copy has in effect been its home, so the handover needs no other.
   const { filledBy } = command;
-  const hasOneWriter = home !== undefined && filledBy !== undefined && takesWrites(state, filledBy);
+  const hasOneWriter = typeof home === 'string' && filledBy !== undefined && takesWrites(state, filledBy);
   const term = old.term ?? (hasOneWriter && { region: filledBy, ...step(state), predecessors: [] });
   // Keep `ts`: a MongoDB collection that was never altered uses it as its creation time.
   const record = {

@@ -6,7 +6,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../../resource/index.ts';
 import type { AccountView } from '../account-view.ts';
 import type { AccountChange } from '../directory/account-change.ts';
-import type { ContainerRecord } from '../state.ts';
+import type { ContainerRecord, Home } from '../state.ts';
 import { type Decision, find, stamp, step } from './decision.ts';
 import { endNames } from './former-names.ts';
 
@@ -18,7 +18,7 @@ export interface RestoreCommand {
   readonly rids: readonly string[];
   readonly timeMs: number;
   /** The homes that take effect with the publication, by the rid of a container or of its database. */
-  readonly homes?: Readonly<Record<string, string>> | undefined;
+  readonly homes?: Readonly<Record<string, Home>> | undefined;
   /** The region that has all restored items, and so is the only one that a home has to wait for. */
   readonly loadedIn?: string | undefined;
 }
@@ -83,7 +83,7 @@ function published(view: AccountView, record: ContainerRecord, command: RestoreC
     ...stamp(view.state, command),
     databaseRid: rid,
     definition,
-    ...(home && { home }),
+    ...(home !== undefined && { home }),
     ...(term && { term }),
   };
 }

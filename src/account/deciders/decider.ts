@@ -41,7 +41,7 @@ export function deciderOf(state: AccountState, write: Write): Decider {
     return { kind, region: regionOfTerm(term, shard), awaited: term.predecessors };
   }
   const home = state.multipleWriteRegions ? write.database?.home : undefined;
-  if (home !== undefined) return { kind: 'home', region: home, awaited: NONE };
+  if (typeof home === 'string') return { kind: 'home', region: home, awaited: NONE };
   const own = isForwardable ? writeRegionFor(state, write.region) : write.region;
   const writer = isSerial ? serialTermOf(state).region : own;
   const region = shard === undefined || !state.shards ? writer : regionServing(state, shard, writer);

@@ -72,6 +72,15 @@ test('a container inherits the home of its database, unless it has its own', () 
   expect(it.home('c', null).decider()).toBe('home B after A');
 });
 
+test('a container that merges has no home, whatever its database has', () => {
+  const it = account().home('d', 'B').open();
+  expect(it.home('c', false).decider()).toBe('home B after B');
+  expect(['c', 'other'].map((id) => it.open().decider(id))).toEqual(['writer C', 'home B']);
+  expect(namedHomes(it.state)).toEqual([{ database: 'd', region: 'B' }]);
+  expect(it.home('c', 'A').run('endHomeChange', { isCancelled: true }).record('c').home).toBe(false);
+  expect(it.home('d', false).home('c', 'A').open().decider()).toBe('home A');
+});
+
 test('a home orders the lightweight transactions of its table, and hands them back', () => {
   const it = account({ model: { api: 'cassandra' } })
     .home('c', 'B')

@@ -1,18 +1,19 @@
 /** The commands that change a home, and that end a handover. */
 import { DatabaseError } from '../../errors/index.ts';
 import { own } from '../account-view.ts';
+import { clusterVersionOf } from '../cluster-version.ts';
 import { type Decision, find, step } from '../commands/decision.ts';
 import { findLive } from '../commands/former-names.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import { shardsOf } from '../shards/shard-state.ts';
-import type { AccountState, Term } from '../state.ts';
+import type { AccountState, Home, Term } from '../state.ts';
 import { findRegion, isWriteRegion, writeRegions } from '../topology/region-roles.ts';
 import { mayHaveHome } from './homes.ts';
 import { withTerm } from './terms.ts';
 
 export type HomeCommand =
   /** Sets, moves or removes the home of a database or container, which begins a handover. */
-  | { readonly kind: 'setHome'; readonly rid: string; readonly region: string | null }
+  | { readonly kind: 'setHome'; readonly rid: string; readonly region: Home | null }
   /** Announces a planned move of these containers' home; without any, withdraws the notice. */
   | { readonly kind: 'setHomeNotice'; readonly rids: readonly string[]; readonly isHolding: boolean }
   /** Makes the last `setHome` final, or takes it back. */
@@ -51,11 +52,16 @@ function setHomeNotice(state: AccountState, rids: readonly string[], isHolding: 
   };
 }
 
-function setHome(state: AccountState, rid: string, region: string | null): Edits {
+function setHome(state: AccountState, rid: string, region: Home | null): Edits {
   const record = own(state.databases, rid) ?? findLive(state, rid);
   if ('definition' in record && !mayHaveHome(record))
     throw new DatabaseError('BadRequest', 'A global secondary index has no home; give one to its source.');
-  if (region !== null) {
+  if (region === false && clusterVersionOf(state) < 4)
+    throw new DatabaseError(
+      'Conflict',
+      'Conditions stay local until all nodes are upgraded. Choose to merge then.',
+    );
+  if (typeof region === 'string') {
     demandFit(state, region);
     demandWritersOnline(state, rid);
   }
@@ -99,8 +105,8 @@ function endHomeChange(state: AccountState, isCancelled: boolean): Edits {
 }
 
 /** No edits if the database or container has been deleted. */
-function withHome({ databases, containers }: AccountState, rid: string, region: string | null): Edits {
-  const edited = <T extends { readonly home?: string }>({ home: _, ...rest }: T) => ({
+function withHome({ databases, containers }: AccountState, rid: string, region: Home | null): Edits {
+  const edited = <T extends { readonly home?: Home }>({ home: _, ...rest }: T) => ({
     put: [{ ...rest, ...(region !== null && { home: region }) }],
   });
   const [database, container] = [own(databases, rid), own(containers, rid)];

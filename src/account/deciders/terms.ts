@@ -11,7 +11,7 @@ import { traitsOf } from '../../resource/index.ts';
 import type { Decision } from '../commands/decision.ts';
 import { type AccountChange, type Edits, withEdits } from '../directory/account-change.ts';
 import { shardNumbers, shardsOf } from '../shards/shard-state.ts';
-import type { AccountState, ContainerRecord, Term } from '../state.ts';
+import type { AccountState, ContainerRecord, Home, Term } from '../state.ts';
 import { findRegion, isWriteRegion, takesWrites } from '../topology/region-roles.ts';
 import { serialTermOf } from './decider.ts';
 import { homeOf, mayHaveHome } from './homes.ts';
@@ -101,13 +101,13 @@ export function withTerm(record: ContainerRecord, term: Term | undefined): Conta
  * Moves a home by failover priority once its region is removed, offline or a read region. While such a change
  * can still be cancelled, only the term moves.
  */
-function rehomed<T extends { readonly home?: string }>(
+function rehomed<T extends { readonly home?: Home }>(
   before: AccountState,
   after: AccountState,
   record: T,
 ): T {
   const { home } = record;
-  if (home === undefined) return record;
+  if (typeof home !== 'string') return record;
   const isFit = (state: AccountState) =>
     isWriteRegion(state, home) && findRegion(state, home)?.phase !== 'offline';
   const isDeposed = after.multipleWriteRegions && isFit(before) && !isFit(after);

@@ -107,7 +107,7 @@ export function decideInShard(
   const own = seen[shard];
   if (own === undefined) throw new DatabaseError('NotFound', `The account has no shard ${shard}.`);
   if (state.handover !== null && [...FAILOVERS, ...HANDOVER_STEPS].includes(command.kind)) throw moving();
-  const region = 'region' in command ? findRegion(state, command.region ?? '') : undefined;
+  const region = 'region' in command ? findRegion(state, command.region || '') : undefined;
   if (region?.phase !== undefined)
     throw new DatabaseError('Conflict', `The whole region '${region.name}' is ${region.phase}.`);
   const { change, result } = decide(new AccountView(own), command);

@@ -1,4 +1,4 @@
-import type { Directory, RegionRole, ReplicatedEntries, ShownRole } from '../../account/index.ts';
+import type { Directory, Home, RegionRole, ReplicatedEntries, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
@@ -86,7 +86,7 @@ export interface RegionChanges {
   /** Changes a region's role without losing writes. */
   changeRole(region: string, role: RegionRole): Promise<void>;
   /** Sets, moves or removes the home of a database or container without losing writes. */
-  setHome(rid: string, region: string | null): Promise<void>;
+  setHome(rid: string, region: Home | null): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
   /** Makes the reports of forced failovers exact, for each lost region that answers again. */

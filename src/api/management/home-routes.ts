@@ -1,5 +1,5 @@
-/** The management routes that list, set, move and remove home regions. */
-import { isHiddenDatabase, type NamedHome, namedHomes } from '../../account/index.ts';
+/** The management routes that list, set, move and remove home regions, and let containers merge. */
+import { isHiddenDatabase, type NamedHome, namedChoices } from '../../account/index.ts';
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { awaitPropagation } from './propagation.ts';
@@ -7,15 +7,18 @@ import { type RegionRouteOptions, regionOf } from './region-routes.ts';
 import { checkFields } from './unknown-fields.ts';
 
 export function homeRows({ deployment }: RegionRouteOptions): JsonObject[] {
-  return namedHomes(deployment.directory.state);
+  return namedChoices(deployment.directory.state);
 }
 
 export function refusesHomes({ settings }: Pick<RegionRouteOptions, 'settings'>): boolean {
   return settings?.strict === true;
 }
 
-/** Whether the database or container has no home of its own. */
-export function lacksHome(options: RegionRouteOptions, { database, container }: NamedHome): boolean {
+/** Whether the database or container has no home of its own, and no choice to merge. */
+export function lacksHome(
+  options: RegionRouteOptions,
+  { database, container }: Omit<NamedHome, 'region'>,
+): boolean {
   return !homeRows(options).some((row) => row.database === database && row.container === container);
 }
 
@@ -23,14 +26,22 @@ export function lacksHome(options: RegionRouteOptions, { database, container }: 
 export async function changeHome(options: RegionRouteOptions, body: Json | undefined): Promise<JsonObject> {
   const { deployment } = options;
   const { directory, changes } = deployment;
-  checkFields(body, 'POST /homes', ['database', 'container', 'region']);
-  const { database, container = null, region: asked } = isJsonObject(body) ? body : ({} as JsonObject);
+  checkFields(body, 'POST /homes', ['database', 'container', 'region', 'merge']);
+  const {
+    database,
+    container = null,
+    region: asked,
+    merge = false,
+  } = isJsonObject(body) ? body : ({} as JsonObject);
   if (typeof database !== 'string') throw new DatabaseError('BadRequest', 'database must name a database.');
   if (container !== null && typeof container !== 'string')
     throw new DatabaseError('BadRequest', 'container must name a container, or be left out.');
-  if (asked === undefined)
+  if (typeof merge !== 'boolean') throw new DatabaseError('BadRequest', 'merge must be true or false.');
+  if (merge && (asked ?? null) !== null)
+    throw new DatabaseError('BadRequest', 'Give either a region or merge: a home decides every write.');
+  if (!merge && asked === undefined)
     throw new DatabaseError('BadRequest', 'region must name a region, or be null to remove the home.');
-  const region = asked === null ? null : regionOf(deployment, body);
+  const region = merge || asked === null ? null : regionOf(deployment, body);
   if (region !== null && refusesHomes(options))
     throw new DatabaseError('BadRequest', 'Azure Cosmos DB has no home regions, so --strict refuses them.');
   const { databases, containers } = directory.state;
@@ -45,8 +56,11 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
         );
   if (record === undefined)
     throw new DatabaseError('NotFound', `The database '${database}' has no container '${container}'.`);
-  await changes.setHome(record.rid, region);
+  await changes.setHome(record.rid, merge ? false : region);
   await awaitPropagation(options);
-  const inherits = container !== null && region === null && directory.state.databases[owner.rid]?.home;
-  return { database, ...(container !== null && { container }), region, ...(inherits && { inherits }) };
+  const named = { database, ...(container !== null && { container }), region };
+  if (merge) return { ...named, merge };
+  const inherits =
+    container !== null && region === null ? directory.state.databases[owner.rid]?.home : undefined;
+  return { ...named, ...(inherits && { inherits }), ...(inherits === false && { inheritsMerge: true }) };
 }

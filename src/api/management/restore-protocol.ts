@@ -1,4 +1,5 @@
 /** The types of a restore into a running account; see `backup/live/live-restore.ts`. */
+import type { Home } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import type { ErrorCode } from '../../errors/index.ts';
 import type {
@@ -47,12 +48,12 @@ export interface RestoredDatabase {
   readonly containers: readonly RestoredContainer[];
 }
 
-/** The home regions in the backup. */
+/** The homes in the backup. */
 export interface RestoredHomes {
-  readonly database: string | undefined;
+  readonly database: Home | undefined;
   readonly isWholeDatabase: boolean;
   /** The containers' own, by the rids of the staged containers. */
-  readonly containers: Readonly<Record<string, string | undefined>>;
+  readonly containers: Readonly<Record<string, Home | undefined>>;
 }
 
 export interface RestoredUser {

@@ -2,6 +2,7 @@
 import {
   type AccountState,
   type ContainerRecord,
+  type Home,
   servingRegions,
   writeRegions,
 } from '../../account/index.ts';
@@ -9,7 +10,7 @@ import type { RestoredHomes } from '../../api/management/index.ts';
 
 interface FittedHomes {
   /** By the rid of a staged container, or of its database. */
-  readonly homes: Record<string, string>;
+  readonly homes: Record<string, Home>;
   readonly warnings: string[];
 }
 
@@ -37,7 +38,8 @@ export function fittedHomes(
   const { homes, warnings }: FittedHomes = { homes: {}, warnings: [] };
   for (const { rid, name, region } of wanted) {
     if (region === undefined) continue;
-    if (isStrict) warnings.push(`the home of ${name} is left out: --strict refuses homes`);
+    if (region === false) homes[rid] = region;
+    else if (isStrict) warnings.push(`the home of ${name} is left out: --strict refuses homes`);
     else if (fit.includes(region)) homes[rid] = region;
     else {
       homes[rid] = fit[0] ?? region;

@@ -12,6 +12,7 @@ export interface SeedDatabase {
   readonly id: string;
   readonly throughput?: number;
   readonly home?: string;
+  readonly merge?: boolean;
   readonly containers: readonly SeedContainer[];
 }
 
@@ -25,6 +26,7 @@ export interface SeedContainer {
   readonly partitionKey?: Json;
   readonly throughput?: number;
   readonly home?: string;
+  readonly merge?: boolean;
   /** The items, or the path of their file. */
   readonly items?: readonly Json[] | string;
   /** Of a collection that mongodump has written. */
@@ -44,7 +46,7 @@ type Named = JsonObject & { readonly id: string };
 const EXTENSIONS = '.json, .jsonl, .ndjson, .csv, .tsv, .xlsx, .bson, .graphml or .graphson';
 const DEFINITION = '.container.json';
 const CONTAINER_PROPERTY =
-  /^(id|api|schema|partitionKey|throughput|home|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
+  /^(id|api|schema|partitionKey|throughput|home|merge|items|computedProperties|_\w+|\w+(Policy|Ttl|Config))$/;
 const SHAPE = '{"databases":[{"id":"shop","containers":[{"id":"orders","partitionKey":"/id","items":[]}]}]}';
 
 /** A container may be listed more than once; its first entry defines it. */
@@ -116,7 +118,7 @@ function readDatabaseFolder(folder: string, note: (message: string) => void): Se
 function readManifest(path: string): SeedDatabase[] {
   return namedObjects(readObject(path).databases, path).map((database) => {
     const unknown = Object.keys(database).find(
-      (name) => !['id', 'throughput', 'home', 'containers'].includes(name),
+      (name) => !['id', 'throughput', 'home', 'merge', 'containers'].includes(name),
     );
     if (unknown !== undefined)
       throw new CommandError(`${path}: a database has no '${unknown}'; write ${SHAPE}`);

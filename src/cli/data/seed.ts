@@ -1,7 +1,7 @@
 /** `--seed`: creates the missing databases, containers, items and homes, and changes nothing else. */
 
 import { stringifyJson } from '../../base/index.ts';
-import type { NamedHome } from '../../deployment/index.ts';
+import type { NamedHome, NamedMerge } from '../../deployment/index.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { checkEncoding, type ItemFile, itemRows, openItems } from '../files/item-rows.ts';
 import { addIndexes, seriesOf } from '../files/mongodump/collections.ts';
@@ -27,8 +27,8 @@ export interface SeedTarget {
   readonly path: string | undefined;
 }
 
-/** Sets a home, unless its database or container has one of its own. */
-type AddHome = (home: NamedHome) => Promise<unknown>;
+/** Passes a body to `POST /homes`, unless its database or container has a choice of its own. */
+type AddHome = (home: NamedHome | NamedMerge) => Promise<unknown>;
 
 /** Deletes all databases and applies the seed. */
 export async function resetToSeed(target: SeedTarget, addHome: AddHome): Promise<void> {
@@ -59,16 +59,20 @@ export async function applySeed(
       for (const source of archivedSources(archive, { database, container: '' }, note))
         await createMissing(target, [{ id: source.database, containers: [archivedContainer(source)] }], note);
     });
-  const add = async (owner: Omit<NamedHome, 'region'>, region: string | undefined) => {
+  const add = async (
+    owner: Omit<NamedHome, 'region'>,
+    { home, merge = false }: Pick<SeedDatabase, 'home' | 'merge'>,
+  ) => {
     try {
-      if (region !== undefined) await addHome({ ...owner, region });
+      if (merge !== false) await addHome({ ...owner, ...(home !== undefined && { region: home }), merge });
+      else if (home !== undefined) await addHome({ ...owner, region: home });
     } catch (error) {
       throw new CommandError(`seed of ${Object.values(owner).join('/')}, home: ${messageOf(error)}`);
     }
   };
-  for (const { id: database, home, containers } of databases) {
-    for (const container of containers) await add({ database, container: container.id }, container.home);
-    await add({ database }, home);
+  for (const { id: database, containers, ...choice } of databases) {
+    for (const container of containers) await add({ database, container: container.id }, container);
+    await add({ database }, choice);
   }
 }
 
@@ -117,6 +121,7 @@ async function ensureContainer(
   const {
     items: _,
     home: _home,
+    merge: _merge,
     bytes: _bytes,
     dumped,
     api: named,

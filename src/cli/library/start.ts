@@ -52,8 +52,9 @@ export async function start(options: StartOptions = {}): Promise<Orrery> {
       if (reset) await manage('DELETE', '/report');
       return report;
     },
-    async setHome(path, region) {
-      await manage('POST', '/homes', { ...homeTarget(path), region });
+    async setHome(path, home) {
+      const choice = typeof home === 'object' && home !== null ? home : { region: home };
+      await manage('POST', '/homes', { ...homeTarget(path), ...choice });
     },
     async reset() {
       const { resetToSeed } = await import('../data/seed.ts');

@@ -188,10 +188,10 @@ export interface Orrery {
   /** Heals all faults and waits until the regions have converged; rejects after 30 s unless told. */
   quiesce(options?: { timeoutMs?: number }): Promise<void>;
   /**
-   * Lets one region decide all writes to `DATABASE` or `DATABASE/CONTAINER`; null removes the home. Resolves
-   * once the handover is complete.
+   * Lets one region decide all writes to `DATABASE` or `DATABASE/CONTAINER`. `{ merge: true }` keeps all of
+   * them local, and null brings back the default. Resolves once the handover is complete.
    */
-  setHome(path: string, region: string | null): Promise<void>;
+  setHome(path: string, region: string | { merge: true } | null): Promise<void>;
   /** Heals all faults, deletes all databases and loads the seed again. */
   reset(): Promise<void>;
   /** Stops the server and deletes ephemeral data. May be called more than once. */

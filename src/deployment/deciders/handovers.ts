@@ -8,6 +8,7 @@ import {
   applyCommand,
   type Command,
   type Directory,
+  type Home,
   type PendingTerm,
   pendingTerms,
 } from '../../account/index.ts';
@@ -59,7 +60,7 @@ export class Handovers {
   }
 
   /** @throws DatabaseError `ServiceUnavailable` if a region is down or lags. The home then stays. */
-  async setHome(rid: string, region: string | null): Promise<void> {
+  async setHome(rid: string, region: Home | null): Promise<void> {
     const { runtime } = this.#options;
     const command = { kind: 'setHome', rid, region } as const;
     // The rehearsal finds an absent region, and lets a lagging one catch up, before any write has to pause.
