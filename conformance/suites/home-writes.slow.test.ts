@@ -264,11 +264,6 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
       });
       const sum = (side) => side.aggregate([{ $group: { _id: 0, n: { $sum: '$n' } } }]).next();
       await expectEverywhere(sides, sum, { _id: 0, n: 500 });
-      const astray = transact(tickets[0], async (within) => {
-        await tickets[0].insertOne({}, within);
-        await tickets[0].client.db('m').collection('bank').insertOne({}, within);
-      });
-      await expect(astray).rejects.toThrow(`cannot write to 'm.bank', whose home is '${B}'`);
     });
 
     test('$merge and $out write in the home, and a new collection has that of its database', async () => {

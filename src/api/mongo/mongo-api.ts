@@ -16,6 +16,7 @@ import type { Services } from './operation.ts';
 import { ClusterClock } from './session/cluster-time.ts';
 import { settleAbandoned } from './session/commit-outcome.ts';
 import { Cursors } from './session/cursors.ts';
+import { NextAttempts } from './session/next-attempts.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { SESSION_TIMEOUT_MINUTES, Sessions } from './session/sessions.ts';
 import { AnsweringShards } from './session/snapshot-company.ts';
@@ -57,6 +58,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     capped: new CappedTrimmer(),
     cursors: new Cursors(),
     forwardedTransactions: new Map(),
+    nextAttempts: new NextAttempts(),
     sessions: new Sessions(),
     shards: new AnsweringShards(),
     spans: new SpanForecast(),
@@ -105,6 +107,7 @@ function startExpiry(services: Services): Cancel {
   const expire = () => {
     cursors.expire(runtime.nowMs());
     sessions.expire(runtime.nowMs());
+    services.nextAttempts.expire(runtime.nowMs());
     const oldestMs = runtime.nowMs() - SESSION_TIMEOUT_MINUTES * 60_000;
     services.activity.sessions.forgetBefore(oldestMs);
     for (const [session, { startedMs }] of services.forwardedTransactions)

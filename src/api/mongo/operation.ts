@@ -44,6 +44,7 @@ import {
   timestampOf,
 } from './session/cluster-time.ts';
 import type { CursorSource } from './session/cursor-source.ts';
+import type { NextAttempts } from './session/next-attempts.ts';
 import type { Provisionals } from './session/provisionals.ts';
 import type { AnsweringShards } from './session/snapshot-company.ts';
 import type { SpanForecast } from './session/span-forecast.ts';
@@ -66,6 +67,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly cursors: CursorTable;
   /** By session: its latest transaction, if that runs in another region. */
   readonly forwardedTransactions: Map<string, ForwardedTransaction>;
+  readonly nextAttempts: NextAttempts;
   readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
   readonly provisionals: Provisionals;

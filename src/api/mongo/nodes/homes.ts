@@ -1,8 +1,9 @@
 /**
  * Runs a command that writes to a collection with a home in that region.
  *
- * A transaction runs in the home of its first statement's collection. The session's node here remembers
- * where it has begun, and sends its later commands, its cursors' included, to the same place.
+ * A transaction runs in the home of its first statement's collection, or in the one that its last attempt has
+ * met (session/next-attempts.ts). The session's node here remembers where it has begun, and sends its later
+ * commands, its cursors' included, to the same place.
  */
 
 import { isGone } from '../../../account/index.ts';
@@ -15,6 +16,7 @@ import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
+import type { Advice } from '../session/next-attempts.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
 import {
@@ -37,6 +39,7 @@ export interface ForwardedCommand {
 interface Answer extends RunAnswer {
   /** The home's cluster time. */
   readonly time: HybridTime;
+  readonly advice?: Advice | undefined;
 }
 
 /** These would make the driver take the region that it talks to for a secondary. */
@@ -60,6 +63,10 @@ export function runInItsRegion(request: Request): Promise<Reply> {
     (answer) => {
       if (answer === undefined) return runUnlessParked(request);
       services.clock.observe(answer.time);
+      if (answer.advice !== undefined) {
+        const [session = '', txnNumber] = [sessionOf(command.get('lsid')), toNumber(command.get('txnNumber'))];
+        services.nextAttempts.note(session, txnNumber, answer.advice, services.runtime.nowMs());
+      }
       const reply = replyOf(answer, client);
       // The command may have created its collection.
       return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
@@ -105,6 +112,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const known = transactions.get(session);
   if (known !== undefined && known.userId !== request.client.userId)
     return Promise.reject(new MongoError('Unauthorized', 'The session belongs to another user'));
+  if (command.has('commitTransaction')) services.nextAttempts.take(session);
   if (known !== undefined && txnNumber <= known.txnNumber && !isGone(engine.account, known.to.region)) {
     const isEnd = command.has('commitTransaction') || command.has('abortTransaction');
     if (isEnd && txnNumber === known.txnNumber) known.isOpen = false;
@@ -115,7 +123,9 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
 
   const isStart = isTransaction && command.has('startTransaction');
   if ((isTransaction && !isStart) || isSecondary(services)) return undefined;
-  const path = isStart ? namedPath(command) : writtenPath(command);
+  const first = isStart ? namedPath(command) : writtenPath(command);
+  const advice = isStart && first ? services.nextAttempts.begin(session, txnNumber, first) : undefined;
+  const path = advice?.decided ?? first;
   const subject = path && { path, isLong: isStart || mayWriteMany(command) };
   if (subject === undefined || !forwarder.isNeeded(subject)) return undefined;
   if (command.has('txnNumber'))
@@ -179,7 +189,9 @@ export async function serveForwarded(
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))
     reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);
-  const answer: Answer = { time: services.clock.now, ...answerOf(reply, client) };
+  const session = command.has('autocommit') ? sessionOf(command.get('lsid')) : undefined;
+  const advice = session === undefined ? undefined : services.nextAttempts.take(session);
+  const answer: Answer = { time: services.clock.now, advice, ...answerOf(reply, client) };
   return { answer, places: placesOf(command, reply, operation) };
 }
 

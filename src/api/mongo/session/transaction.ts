@@ -22,6 +22,7 @@ import { settleCommit } from './commit-outcome.ts';
 import { commitWrites } from './commit-writes.ts';
 import { Creations } from './creations.ts';
 import { Footprint, fingerprintOf, nameOf, type ShardReads, type Write } from './footprint.ts';
+import type { Advice } from './next-attempts.ts';
 import { TRANSACTION_LIFETIME_MS } from './provisionals.ts';
 import { Snapshot } from './snapshot.ts';
 import {
@@ -68,6 +69,10 @@ export class Transaction implements OpenTransaction {
   readonly #admission: Admission | undefined;
   #statement: Operation | undefined;
   readonly #running: LongRequest | undefined;
+  /** Tells the session's next attempt where and when to begin. */
+  readonly #advise: (advice: Omit<Advice, 'first'>) => void;
+  /** Whether it writes to a collection whose home is this region. */
+  #isAtHome = false;
 
   constructor(
     operation: Operation,
@@ -93,6 +98,10 @@ export class Transaction implements OpenTransaction {
     });
     const path = namedPath(operation.body);
     this.#running = path && services.forwarder?.longRequests.begin(path);
+    this.#advise = (advice) => {
+      const { nextAttempts, runtime } = services;
+      if (path) nextAttempts.note(commit.session, commit.sequence, { first: path, ...advice }, runtime.nowMs());
+    };
   }
 
   /** Gives a statement, or the commit, the services of this transaction. */
@@ -167,15 +176,21 @@ export class Transaction implements OpenTransaction {
     return this.#plainResult;
   }
 
-  /** Refuses a write to a collection whose home is another region. */
+  /** Sends the transaction's next attempt to the collection's home, unless it needs this region too. */
   #requireHome({ services: { forwarder, engine, catalog } }: Operation, path: ContainerPath): void {
     const home = forwarder?.homeOf(path);
-    if (home === undefined || decidesNow(home, engine.region)) return;
-    // After a move, the transaction's next attempt may well begin in the right region.
+    if (home === undefined) return;
+    if (decidesNow(home, engine.region)) {
+      this.#isAtHome = true;
+      return;
+    }
+    // After a move, the other collections may have the same home again.
     const revision = catalog.findAny(path)?.record.term?.revision ?? 0;
-    if (home.awaited.length > 0 || revision > this.#startRevision) throw writeConflict();
+    const hasMoved = home.awaited.length > 0 || revision > this.#startRevision;
     const { message } = otherHome(`${path.database}.${path.container}`, home.region, engine.region);
-    throw new MongoError('OperationNotSupportedInTransaction', message);
+    if (this.#isAtHome && !hasMoved) throw new MongoError('OperationNotSupportedInTransaction', message);
+    this.#advise({ decided: path, awaited: [] });
+    throw new MongoError('WriteConflict', `${message} Retry it in this session, and it runs there.`);
   }
 
   async #stage({ services: { engine, runtime } }: Operation, write: Write, isNew = false): Promise<void> {

@@ -1,0 +1,51 @@
+/** Requests that another region decides, with the official clients. The clients are in C, and the home is B. */
+import { afterEach, describe, expect, test } from 'vitest';
+import { processLayouts } from '../harness/deployment.ts';
+import { mongoClients } from '../harness/mongo.ts';
+import { TestedServer } from '../harness/tested-server.ts';
+
+const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
+
+describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwarding $more', ({ more }) => {
+  const server = TestedServer.during({ flags: ['--regions', [A, B, C].join(), ...more] });
+  const connectMongo = mongoClients();
+  afterEach(() => server.faults.healAll());
+
+  async function setHome(database, container, region) {
+    const body = JSON.stringify({ database, container, region });
+    const response = await fetch(new URL('homes', server.management), { method: 'POST', body });
+    expect(response.ok, await response.text()).toBe(true);
+  }
+
+  /** A database as each region sees it. Only `stock` has a home. */
+  async function shops(name) {
+    const sides = server.regions.map(({ apis }) => connectMongo(apis.mongo).db(name));
+    await sides[0].collection('stock').insertOne({ _id: 'pen', left: 10 });
+    await sides[0].createCollection('orders');
+    await setHome(name, 'stock', B);
+    await server.faults.quiesce();
+    return sides;
+  }
+  const transact = ({ client }, body) =>
+    client.withSession((session) => session.withTransaction(() => body({ session })));
+  const sell = (shop, options?) =>
+    shop.collection('stock').updateOne({ _id: 'pen', left: { $gt: 0 } }, { $inc: { left: -1 } }, options);
+
+  test('a transaction commits in every region, whatever its first statement, unless it needs two homes', async () => {
+    const sides = await shops('order');
+    const openings = [(orders, within) => orders.insertOne({}, within), (orders, within) => orders.findOne({}, within)];
+    const purchase = (shop, open) =>
+      transact(shop, (within) => open(shop.collection('orders'), within).then(() => sell(shop, within)));
+    await Promise.all(sides.flatMap((shop) => openings.map((open) => purchase(shop, open))));
+    await server.faults.quiesce();
+    for (const shop of sides) {
+      expect(await shop.collection('stock').findOne()).toMatchObject({ left: 4 });
+      expect(await shop.collection('orders').countDocuments()).toBe(3);
+    }
+    await setHome('order', 'orders', C);
+    for (const shop of sides) {
+      await purchase(shop, openings[1]);
+      await expect(purchase(shop, openings[0])).rejects.toMatchObject({ code: 263 });
+    }
+  });
+});
