@@ -1,5 +1,7 @@
 /** Requests that another region decides, with the official clients. The clients are in C, and the home is B. */
+import { TableClient } from '@azure/data-tables';
 import { afterEach, describe, expect, test } from 'vitest';
+import { cassandraClients } from '../harness/cassandra.ts';
 import { processLayouts } from '../harness/deployment.ts';
 import { mongoClients } from '../harness/mongo.ts';
 import { TestedServer } from '../harness/tested-server.ts';
@@ -9,6 +11,7 @@ const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
 describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwarding $more', ({ more }) => {
   const server = TestedServer.during({ flags: ['--regions', [A, B, C].join(), ...more] });
   const connectMongo = mongoClients();
+  const connectCassandra = cassandraClients();
   afterEach(() => server.faults.healAll());
 
   async function setHome(database, container, region) {
@@ -47,5 +50,44 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
       await purchase(shop, openings[1]);
       await expect(purchase(shop, openings[0])).rejects.toMatchObject({ code: 263 });
     }
+  });
+
+  const throttleInto = (to, entriesPerSecond) =>
+    Promise.all(
+      [A, B, C].map((from) => from !== to && server.faults.add({ kind: 'throttle', from, to, entriesPerSecond })),
+    );
+  async function insertEach(collection, count) {
+    for (let n = 0; n < count; n++) await collection.insertOne({ n });
+  }
+
+  test('a write ends at its maxTimeMS while replication crawls', async () => {
+    const [, home, away] = await shops('late');
+    await throttleInto(C, 2);
+    await insertEach(home.collection('stock'), 60);
+    await expect(sell(away, { maxTimeMS: 500 })).rejects.toMatchObject({ codeName: 'MaxTimeMSExpired' });
+    expect(await away.collection('stock').countDocuments()).toBeLessThan(60);
+  });
+
+  test('writes of Table and CQL end at the operation timeout while replication crawls', async () => {
+    const [, homeTable, awayTable] = server.regions.map(({ apis }) =>
+      TableClient.fromConnectionString(apis.table, 'late', {
+        allowInsecureConnection: true,
+        retryOptions: { maxRetries: 0 },
+      }),
+    );
+    const [, homeRows, awayRows] = server.regions.map(({ apis }) => connectCassandra(apis.cassandra));
+    await homeTable.createTable();
+    await homeRows.execute("CREATE KEYSPACE slow WITH replication = {'class': 'SimpleStrategy'}");
+    await homeRows.execute('CREATE TABLE slow.t (k int PRIMARY KEY)');
+    await setHome('TablesDB', 'late', B);
+    await setHome('slow', 't', B);
+    await throttleInto(C, 4);
+    const add = (table, rows, n) => [
+      table.upsertEntity({ partitionKey: 'p', rowKey: `${n}` }),
+      rows.execute(`INSERT INTO slow.t (k) VALUES (${n})`),
+    ];
+    for (let n = 0; n < 80; n++) await Promise.all(add(homeTable, homeRows, n));
+    const outcomes = await Promise.allSettled(add(awayTable, awayRows, 80));
+    expect(outcomes).toMatchObject([{ reason: { statusCode: 408 } }, { reason: { code: 0x1100 } }]);
   });
 });

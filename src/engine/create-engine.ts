@@ -191,7 +191,7 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
   const forwarding: Engine['forwarding'] = {
     forward: (_, region, request) => forwarder.decide(region, request),
     positions: async (_, places) => positionsOf(context, places),
-    reach: (_, positions) => reachPositions(context, positions),
+    reach: (_, positions, waitMs) => reachPositions(context, positions, waitMs),
   };
   return {
     items: forwarded.around(items, context.holds),

@@ -127,8 +127,8 @@ interface ShardForwarding {
   /** Sends the request to the shard's copy in `region`. Rejects as `Forwarder.decide`. */
   forward(shard: InShard, region: string, request: ForwardedRequest): Promise<Outcome>;
   positions(shard: InShard, places: readonly Place[]): Promise<Position[]>;
-  /** Whether the shard has applied its part of the positions. It waits while replication makes progress. */
-  reach(shard: InShard, positions: readonly Position[]): Promise<boolean>;
+  /** Whether the shard has applied its part of the positions. It waits as `reachPositions` does. */
+  reach(shard: InShard, positions: readonly Position[], waitMs?: number): Promise<boolean>;
 }
 
 /** The interface through which every API accesses one region. */

@@ -52,7 +52,7 @@ import type { DocumentPlace } from './session/transaction-errors.ts';
 import type { Scram } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
 
-const TIMEOUT_MS_DEFAULT = 60_000;
+export const TIMEOUT_MS_DEFAULT = 60_000;
 /** A retryable write must end well within the 30 minutes for which its first retry records are kept. */
 const RETRYABLE_MS_MAX = 20 * 60_000;
 

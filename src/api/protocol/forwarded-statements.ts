@@ -19,6 +19,9 @@ export interface ForwardedStatement {
 
 type Answer = StatementResult | Pick<StatementError, 'message' | 'position'> | { readonly error: WireError };
 
+/** A statement can write a thousand rows, which take longer to replicate than one operation's. */
+const TIMEOUT_MS = 60_000;
+
 /** Undefined if the statement runs in this region. */
 export async function forwardStatement(
   { forwarder }: Pick<ApiContext, 'forwarder'>,
@@ -26,7 +29,7 @@ export async function forwardStatement(
 ): Promise<StatementResult | undefined> {
   const { statement, subject } = message;
   if (statement.isReadOnly === true || forwarder?.isNeeded(subject) !== true) return undefined;
-  const answer = await forwarder.send<Answer>('statement', subject, message);
+  const answer = await forwarder.send<Answer>('statement', subject, message, { timeoutMs: TIMEOUT_MS });
   if (answer !== undefined && 'message' in answer) throw new StatementError(answer.message, answer.position);
   if (answer !== undefined && 'error' in answer) throw decodeError(answer.error);
   return answer;

@@ -54,14 +54,16 @@ export function partitionsAt({ partitions }: ContainerRecord, { rangeId }: Posit
   return partitions.filter(({ id, parents }) => id === rangeId || parents.includes(rangeId));
 }
 
-/** Waits until this shard has its part of the positions. False if replication has stalled before. */
+/** Waits until this shard has its part of the positions. False after `waitMs`, or if replication stalls. */
 export async function reachPositions(
   options: PositionOptions,
   positions: readonly Position[],
+  waitMs = options.operationTimeoutMs,
 ): Promise<boolean> {
+  const endMs = options.runtime.monotonicMs() + waitMs;
   for (const position of positions) {
     try {
-      if (!(await throughSplits(() => reach(options, position)))) return false;
+      if (!(await throughSplits(() => reach(options, position, endMs)))) return false;
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       // A deleted container has nothing to wait for, and a partition moves only with all regions' writes.
@@ -86,8 +88,8 @@ function demandOf({ sessionToken, rangeId }: Position): VersionVector | undefine
   return last.demand;
 }
 
-async function reach(options: PositionOptions, position: Position): Promise<boolean> {
-  const { directory, host, containers } = options;
+async function reach(options: PositionOptions, position: Position, endMs: number): Promise<boolean> {
+  const { runtime, directory, host, containers, operationTimeoutMs } = options;
   const container = directory.state.containers[position.containerRid];
   const demand = demandOf(position);
   if (container === undefined || demand === undefined) return true;
@@ -98,7 +100,8 @@ async function reach(options: PositionOptions, position: Position): Promise<bool
       host.get(record.number) ?? (await containers.partition(containers.handle(container), record));
     while (!partition.vector.coversAll(demand)) {
       const before = partition.vector.meet(demand).total();
-      await coveredOrLate(options, partition, demand);
+      const waitMs = Math.min(endMs - runtime.monotonicMs(), operationTimeoutMs * RETRY_SHARE);
+      if (waitMs > 0) await coveredOrLate(runtime, partition, demand, waitMs);
       if (partition.vector.meet(demand).total() === before) return false;
     }
   }
@@ -106,14 +109,15 @@ async function reach(options: PositionOptions, position: Position): Promise<bool
 }
 
 function coveredOrLate(
-  { runtime, operationTimeoutMs }: PositionOptions,
+  runtime: Runtime,
   partition: PartitionReader,
   demand: VersionVector,
+  waitMs: number,
 ): Promise<void> {
   return new Promise((resolve, reject) => {
     const covering = partition.durable.covering(demand);
     if (covering === undefined) return resolve();
-    const cancel = runtime.after(operationTimeoutMs * RETRY_SHARE, () => {
+    const cancel = runtime.after(waitMs, () => {
       covering.cancel();
       resolve();
     });

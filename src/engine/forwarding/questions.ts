@@ -58,6 +58,8 @@ export interface ForwardedRequest {
   readonly subject: Subject | undefined;
   /** Writes of the sender that the request must see. */
   readonly after: readonly Position[];
+  /** How long the receiver may wait for those. By default, the timeout of an operation. */
+  readonly waitMs?: number;
   readonly revision: number;
 }
 

@@ -66,14 +66,14 @@ export class RegionShards {
     return answers.flatMap((positions) => positions ?? []);
   }
 
-  /** Waits until the region has the positions. False if replication has stalled before. */
-  async reach(positions: readonly Position[]): Promise<boolean> {
+  /** Waits until the region has the positions. False after `waitMs`, or if replication stalls. */
+  async reach(positions: readonly Position[], waitMs?: number): Promise<boolean> {
     const shardsAt = (position: Position): number[] => {
       const container = this.#engine.account.containers[position.containerRid];
       return container ? partitionsAt(container, position).map((one) => shardOf(container, one)) : [];
     };
     const answers = await this.#inShards(positions, shardsAt, (shard, own) =>
-      this.#shard(shard).reach({ path: NO_PATH, shard }, own),
+      this.#shard(shard).reach({ path: NO_PATH, shard }, own, waitMs),
     );
     return answers.every((isReached) => isReached === true);
   }

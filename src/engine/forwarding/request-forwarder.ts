@@ -22,7 +22,7 @@ import type { Engine } from '../engine.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
-import { decidesNow, homedPartitions, homeMoved, untilDecided } from './deciders.ts';
+import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } from './deciders.ts';
 import { answerOf } from './forwarder.ts';
 import type { LongRequests } from './long-requests.ts';
 import { notApplied } from './positions.ts';
@@ -51,10 +51,18 @@ export interface Served {
   readonly places: readonly Place[];
 }
 
-interface Sending {
+interface Limit {
+  /**
+   * The request's timeout, by default that of an operation. It ends each wait for replication. A long request
+   * may run for longer, and then has all of this time again to wait for its writes.
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+interface Sending extends Limit {
   /** Places that the request reads, and whose writes in this region it must see. */
   readonly after?: readonly Place[];
-  /** Called before each attempt. */
+  /** Called before each attempt. Its error ends the request. */
   readonly onSend?: (to: Destination) => void;
 }
 
@@ -124,6 +132,7 @@ export class RequestForwarder {
       return this.#deciderFor(subject);
     };
     let attempts = 0;
+    let sinceMs = 0;
     const attempt = async ({ region, kind }: Decider): Promise<A | typeof HELD | undefined> => {
       if (this.#isHeld(subject)) return HELD;
       const shard = this.#shardTowards(region, subject, attempts++);
@@ -132,23 +141,14 @@ export class RequestForwarder {
       const to = { region, kind, shard };
       const after = sending.after === undefined ? [] : await this.#shards.positionsOf(sending.after);
       sending.onSend?.(to);
-      return this.#ask(to, {
-        kind: 'request',
-        api,
-        message,
-        subject,
-        after,
-        revision: engine.account.revision,
-      });
+      const { revision } = engine.account;
+      return this.#ask(to, { kind: 'request', api, message, subject, after, revision }, sinceMs, sending);
     };
     this.#waiting++;
     try {
       for (;;) {
-        const answer = await untilDecided(this.#timing, {
-          sinceMs: this.#timing.runtime.monotonicMs(),
-          find,
-          attempt,
-        });
+        sinceMs = this.#timing.runtime.monotonicMs();
+        const answer = await untilDecided(this.#timing, { sinceMs, find, attempt });
         if (answer !== HELD) return answer;
         await this.longRequests.awaitRelease(subject.path);
       }
@@ -161,21 +161,22 @@ export class RequestForwarder {
   }
 
   /** As `send`, for a request that needs the state which an earlier one has left at `to`. */
-  continueAt<A>(to: Destination, api: string, message: unknown): Promise<A> {
+  continueAt<A>(to: Destination, api: string, message: unknown, limit: Limit = {}): Promise<A> {
     const { revision } = this.#engine.account;
+    const sinceMs = this.#timing.runtime.monotonicMs();
     return untilDecided(this.#timing, {
-      sinceMs: this.#timing.runtime.monotonicMs(),
+      sinceMs,
       find: () => ({ ...to, awaited: [] }),
       attempt: () =>
-        this.#ask(to, { kind: 'request', api, message, subject: undefined, after: [], revision }),
+        this.#ask(to, { kind: 'request', api, message, subject: undefined, after: [], revision }, sinceMs, limit),
     });
   }
 
   /** Answers other regions' requests. If `serve` rejects with `HomeMoved`, the sender repeats its request. */
   listen<M>(api: string, serve: (message: M) => Promise<Served>): void {
     const { region } = this.#engine;
-    this.#handlers.set(api, async ({ subject, message, after }): Promise<Outcome> => {
-      if (after.length > 0 && !(await this.#shards.reach(after)))
+    this.#handlers.set(api, async ({ subject, message, after, waitMs }): Promise<Outcome> => {
+      if (after.length > 0 && !(await this.#shards.reach(after, waitMs)))
         throw new DatabaseError(
           'ServiceUnavailable',
           `The region '${region}' lacks the client's earlier writes.`,
@@ -189,10 +190,15 @@ export class RequestForwarder {
     });
   }
 
-  async #ask<A>(to: Destination, request: ForwardedRequest): Promise<A> {
-    const outcome = await this.#shards.forward(to, request);
+  async #ask<A>(to: Destination, request: ForwardedRequest, sinceMs: number, limit: Limit): Promise<A> {
+    const { runtime, operationTimeoutMs } = this.#timing;
+    const { timeoutMs = operationTimeoutMs } = limit;
+    const leftMs = (): number => sinceMs + timeoutMs - runtime.monotonicMs();
+    const outcome = await this.#shards.forward(to, { waitMs: leftMs(), ...request });
     const { positions = [] } = outcome;
-    if (!(await this.#shards.reach(positions)) && to.kind === 'home') throw notApplied(to.region);
+    // An answer often overtakes its writes, so one that comes at the last moment still waits briefly.
+    const leastMs = request.subject?.isLong === true ? timeoutMs : timeoutMs * (1 - RETRY_SHARE);
+    if (!(await this.#shards.reach(positions, Math.max(leftMs(), leastMs))) && to.kind === 'home') throw notApplied(to.region);
     return answerOf(outcome) as A;
   }
 

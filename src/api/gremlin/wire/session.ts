@@ -191,6 +191,7 @@ export class Session implements ConnectionHandler {
       'gremlin',
       { path: grant.path, isLong: true },
       sent,
+      { timeoutMs: execution.budget.timeoutMs - execution.budget.elapsedMs },
     );
     if (!execution.isReplyLost) for (const response of responses ?? []) this.#connection.write(response);
     return responses !== undefined;

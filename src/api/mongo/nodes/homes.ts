@@ -15,7 +15,7 @@ import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
-import type { Operation, Services } from '../operation.ts';
+import { type Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
 import type { Advice } from '../session/next-attempts.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
@@ -50,6 +50,7 @@ const ROLE_ERRORS: readonly unknown[] = [
 ];
 const SESSION_ENDS = ['endSessions', 'killSessions', 'killAllSessions'];
 const PARKED_POLL_MS = 20;
+const MAX_TIME_MS_MAX = 2 ** 31 - 1;
 
 /** Never rejects: an error becomes the reply. */
 export function runInItsRegion(request: Request): Promise<Reply> {
@@ -59,7 +60,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   if (!mayLeave || !isSignedIn(services, client)) return runHere(request);
   const sending = forward(forwarder, request);
   if (sending === undefined) return runUnlessParked(request);
-  return sending.then<Reply, Reply>(
+  return inTime(request, sending).then<Reply, Reply>(
     (answer) => {
       if (answer === undefined) return runUnlessParked(request);
       services.clock.observe(answer.time);
@@ -80,6 +81,26 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   );
 }
 
+/** Undefined if the client has set no limit. That of a `getMore` only limits its wait for new documents. */
+function maxTimeOf(command: Doc): number | undefined {
+  const maxTimeMs = toNumber(command.get('maxTimeMS'));
+  return maxTimeMs > 0 && !command.has('getMore') ? Math.min(maxTimeMs, MAX_TIME_MS_MAX) : undefined;
+}
+
+function timeIsOver(): MongoError {
+  return new MongoError('MaxTimeMSExpired', 'operation exceeded time limit');
+}
+
+/** Ends a command at its `maxTimeMS`, whatever it is waiting for in either region. */
+function inTime<A>({ services, command }: Request, sending: Promise<A>): Promise<A> {
+  const maxTimeMs = maxTimeOf(command);
+  if (maxTimeMs === undefined) return sending;
+  return new Promise((resolve, reject) => {
+    const cancel = services.runtime.after(maxTimeMs, () => reject(timeIsOver()));
+    void sending.then(resolve, reject).then(cancel);
+  });
+}
+
 function runHere({ services, client, command }: Request, onBegin?: (begun: Operation) => void): Promise<Doc> {
   const path = mayWriteMany(command) ? writtenPath(command) : undefined;
   const running = path && services.forwarder?.longRequests.begin(path);
@@ -98,7 +119,7 @@ function runUnlessParked(request: Request): Promise<Reply> {
   return waitUntil(runtime, () => !catalog.isParked(path), polling).then<Reply>((isBack) =>
     isBack
       ? runInItsRegion(request)
-      : errorReply(new MongoError('MaxTimeMSExpired', 'operation exceeded time limit'), services, command),
+      : errorReply(timeIsOver(), services, command),
   );
 }
 
@@ -109,6 +130,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const isTransaction = command.has('autocommit');
   const session = isTransaction || transactions.size > 0 ? (sessionOf(command.get('lsid')) ?? '') : '';
   const txnNumber = toNumber(command.get('txnNumber'));
+  const timeoutMs = maxTimeOf(command) ?? TIMEOUT_MS_DEFAULT;
   const known = transactions.get(session);
   if (known !== undefined && known.userId !== request.client.userId)
     return Promise.reject(new MongoError('Unauthorized', 'The session belongs to another user'));
@@ -116,7 +138,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   if (known !== undefined && txnNumber <= known.txnNumber && !isGone(engine.account, known.to.region)) {
     const isEnd = command.has('commitTransaction') || command.has('abortTransaction');
     if (isEnd && txnNumber === known.txnNumber) known.isOpen = false;
-    return forwarder.continueAt(known.to, 'mongo', messageOf(request));
+    return forwarder.continueAt(known.to, 'mongo', messageOf(request), { timeoutMs });
   }
   if (known !== undefined && txnNumber > known.txnNumber) abort(forwarder, request, session);
   if (transactions.size > 0) for (const id of endedSessions(request)) abort(forwarder, request, id);
@@ -130,7 +152,6 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   if (subject === undefined || !forwarder.isNeeded(subject)) return undefined;
   if (command.has('txnNumber'))
     services.sessions.noteForwarded(services, sessionOf(command.get('lsid')) ?? '');
-  if (!isStart && !command.has('pipeline')) return forwarder.send('mongo', subject, messageOf(request));
   const begun = {
     txnNumber,
     lsid: command.get('lsid') ?? null,
@@ -138,12 +159,20 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     startedMs: services.runtime.nowMs(),
     isOpen: true,
   };
+  const endMs = services.runtime.monotonicMs() + timeoutMs;
+  const reads = isStart || command.has('pipeline');
   const sending = forwarder.send<Answer>('mongo', subject, messageOf(request), {
+    timeoutMs,
     // A pipeline or transaction may read any collection, and must find what its client has just written.
-    after: services.catalog
-      .list(isStart ? undefined : String(command.get('$db')))
-      .map((one) => ({ path: one.path })),
-    onSend: (to) => isStart && transactions.set(session, { ...begun, to }),
+    ...(reads && {
+      after: services.catalog
+        .list(isStart ? undefined : String(command.get('$db')))
+        .map((one) => ({ path: one.path })),
+    }),
+    onSend(to) {
+      if (services.runtime.monotonicMs() >= endMs) throw timeIsOver();
+      if (isStart) transactions.set(session, { ...begun, to });
+    },
   });
   return sending.then((answer) => {
     if (isStart && answer === undefined) transactions.delete(session);
