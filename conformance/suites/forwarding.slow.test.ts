@@ -68,6 +68,25 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     expect(await away.collection('stock').countDocuments()).toBeLessThan(60);
   });
 
+  test('a transaction and a pipeline wait only for the collections that they use', async () => {
+    const [, home, away] = await shops('busy');
+    await away.createCollection('clicks');
+    await away.createCollection('open', { viewOn: 'orders', pipeline: [] });
+    await server.faults.quiesce();
+    await throttleInto(A, 4);
+    await throttleInto(B, 4);
+    await insertEach(away.collection('clicks'), 150);
+    await away.collection('orders').insertOne({ _id: 'first' });
+    await transact(away, async (within) => {
+      await sell(away, within);
+      expect(await away.collection('orders').findOne({}, within)).toEqual({ _id: 'first' });
+    });
+    await away.collection('orders').insertOne({ _id: 'second' });
+    await away.collection('open').aggregate([{ $merge: 'stock' }]).toArray();
+    expect(await home.collection('stock').distinct('_id')).toEqual(['first', 'pen', 'second']);
+    expect(await home.collection('clicks').countDocuments()).toBeLessThan(150);
+  });
+
   test('writes of Table and CQL end at the operation timeout while replication crawls', async () => {
     const [, homeTable, awayTable] = server.regions.map(({ apis }) =>
       TableClient.fromConnectionString(apis.table, 'late', {

@@ -54,6 +54,11 @@ export interface BeginRequest extends OpenTransactionRequest {
    * of a write that one lacks, and then made a write that another has.
    */
   readonly holdMs?: number;
+  /**
+   * Moves the snapshot of a transaction that has begun to the present. That fails with `PreconditionFailed` if
+   * a partition that the transaction has used has changed.
+   */
+  readonly advances?: true;
   /** Addresses the shard of this key. */
   readonly partitionKey?: PartitionKey;
   /**

@@ -98,8 +98,8 @@ export class RegionApis {
   constructor(options: RegionApisOptions) {
     this.#options = options;
     for (const name of Object.keys(API_LOADERS) as ApiName[])
-      options.forwarder?.listen(name, (message) =>
-        this.#serveForwarded(name, (api) => api.serveForwarded(message)),
+      options.forwarder?.listen(name, (message, lacking) =>
+        this.#serveForwarded(name, (api) => api.serveForwarded(message, lacking)),
       );
     options.forwarder?.listen('statement', (message: ForwardedStatement) =>
       this.#serveForwarded(message.api, (api) => serveStatement(api, message)),

@@ -75,7 +75,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
     answerNode: (message) => answerNode(services, message as NodeMessage),
-    serveForwarded: (message) => serveForwarded(forOtherRegions, message as ForwardedCommand),
+    serveForwarded: (message, lacking) => serveForwarded(forOtherRegions, message as ForwardedCommand, lacking),
     close() {
       stopExpiry();
       services.cursors.expire(Infinity);

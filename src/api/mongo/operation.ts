@@ -180,6 +180,8 @@ export class Operation extends Fields {
   readContext: RequestContext | undefined;
   /** Whether the command may show only writes that a majority of the regions has. */
   readsMajority = false;
+  /** For a forwarded command: writes of its client's region that have not arrived here yet. */
+  lacking: readonly Position[] | undefined;
   transaction: OpenTransaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
   snapshot: Pick<Items, 'scan' | 'readMany'> | undefined;

@@ -1,7 +1,7 @@
 /** What the MongoDB, Cassandra, Gremlin and Table APIs implement, and what their region gives them. */
 
 import type { Json, JsonObject } from '../../base/index.ts';
-import type { ContainerPath, Engine, RequestForwarder, Served } from '../../engine/index.ts';
+import type { ContainerPath, Engine, Position, RequestForwarder, Served } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
 import type { AccessControl } from './access.ts';
@@ -143,8 +143,8 @@ interface ApiBase {
   runStatement(statement: Statement): Promise<StatementResult>;
   /** Answers a message of the same API on another node; see `ApiNodes.call`. */
   answerNode?(message: unknown): Promise<unknown>;
-  /** Runs a request that the same API in another region has given to its `forwarder`. */
-  serveForwarded(message: unknown): Promise<Served>;
+  /** Runs a request that the same API in another region has given to its `forwarder`; see its `listen`. */
+  serveForwarded(message: unknown, lacking: readonly Position[]): Promise<Served>;
   /** Cancels the API's timers. The region has already closed the connections. */
   close(): void;
   /** Called when a NoSQL client reads the change feed of one of the API's containers. */

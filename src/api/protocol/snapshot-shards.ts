@@ -103,6 +103,20 @@ export class SnapshotShards {
     if (this.#entered.size > 1) this.#company.noteSpan?.();
   }
 
+  /**
+   * Moves the snapshot to the present in those of the shards that have opened it. They then no longer show the
+   * same moment as the others. @throws DatabaseError as for `BeginRequest.advances`
+   */
+  async advance(shards: ReadonlyMap<number, Anchor>): Promise<void> {
+    for (const [shard, anchor] of shards) {
+      const opened = this.#opened.get(shard);
+      if (opened === undefined) continue;
+      this.#together.delete(shard);
+      await opened.begun;
+      await this.#begin(shard, { ...anchor, advances: true });
+    }
+  }
+
   renew(): void {
     for (const shard of this.#entered) this.#tell(shard, 'renewTransaction');
   }
@@ -175,11 +189,10 @@ export class SnapshotShards {
     }
   }
 
-  #open(shard: number, { path, epkRange }: Anchor, holdMs?: number): Opened {
+  #begin(shard: number, how: Anchor & { holdMs?: number; advances?: true }): Promise<void> {
     const { id: transaction, lifetimeMs } = this.#options;
-    const request = { path, epkRange, transaction, lifetimeMs, ...(holdMs !== undefined && { holdMs }) };
-    const begun = this.#services.engine.items
-      .beginTransaction(request)
+    return this.#services.engine.items
+      .beginTransaction({ transaction, lifetimeMs, ...how })
       .then(({ required = [], included = [] }) =>
         this.#parts.note(
           shard,
@@ -187,6 +200,10 @@ export class SnapshotShards {
           included.flatMap((at) => required[at] ?? []),
         ),
       );
+  }
+
+  #open(shard: number, { path, epkRange }: Anchor, holdMs?: number): Opened {
+    const begun = this.#begin(shard, { path, epkRange, ...(holdMs !== undefined && { holdMs }) });
     const opened = { path, begun };
     this.#opened.set(shard, opened);
     opened.begun.catch(() => this.#opened.delete(shard));

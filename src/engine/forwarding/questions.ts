@@ -60,6 +60,8 @@ export interface ForwardedRequest {
   readonly after: readonly Position[];
   /** How long the receiver may wait for those. By default, the timeout of an operation. */
   readonly waitMs?: number;
+  /** Writes of the sender that later requests may need. The receiver waits for them only briefly. */
+  readonly expected?: readonly Position[];
   readonly revision: number;
 }
 

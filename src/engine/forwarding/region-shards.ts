@@ -8,6 +8,7 @@ import type { ContainerPath } from '../messages.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { partitionsAt } from './positions.ts';
 import type { ForwardedRequest, Outcome, Place, Position } from './questions.ts';
+import { RegionVectors } from './region-vectors.ts';
 
 const NO_PATH: ContainerPath = { database: '', container: '' };
 
@@ -76,6 +77,18 @@ export class RegionShards {
       this.#shard(shard).reach({ path: NO_PATH, shard }, own, waitMs),
     );
     return answers.every((isReached) => isReached === true);
+  }
+
+  /** The positions that the region does not have after `waitMs`. */
+  async lacking(positions: readonly Position[], waitMs: number): Promise<Position[]> {
+    if (await this.reach(positions, waitMs)) return [];
+    const { account } = this.#engine;
+    const places = [...new Set(positions.map(({ containerRid }) => containerRid))].flatMap((rid) => {
+      const database = account.containers[rid]?.databaseRid;
+      return database === undefined ? [] : { path: { database, container: rid } };
+    });
+    const held = new RegionVectors().note(account, await this.positionsOf(places));
+    return positions.filter((position) => !held.covers(account, [position]));
   }
 
   #shard(shard: number): Engine['forwarding'] {

@@ -9,6 +9,7 @@
 
 import {
   type AccountState,
+  clusterVersionOf,
   type Decider,
   deciderOf,
   demandWriteRole,
@@ -26,7 +27,7 @@ import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } fro
 import { answerOf } from './forwarder.ts';
 import type { LongRequests } from './long-requests.ts';
 import { notApplied } from './positions.ts';
-import type { ForwardedRequest, Outcome, Place, RequestHandlers, Subject } from './questions.ts';
+import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
 import { RegionShards, unlessMissing } from './region-shards.ts';
 
@@ -62,12 +63,18 @@ interface Limit {
 interface Sending extends Limit {
   /** Places that the request reads, and whose writes in this region it must see. */
   readonly after?: readonly Place[];
+  /** Places that the requests which continue it may read. The receiver's API learns which of them lag. */
+  readonly expected?: readonly Place[];
   /** Called before each attempt. Its error ends the request. */
   readonly onSend?: (to: Destination) => void;
 }
 
 /** Bounds the memory of the requests that wait for a silent region. */
 const WAITING_MAX = 16_384;
+/** Writes that left just before a request arrive within this time after it, unless replication lags. */
+const EXPECTED_WAIT_MS = 50;
+/** The cluster version from which a receiver knows `expected`. */
+const EXPECTED_VERSION = 4;
 const HELD = Symbol('held');
 
 export class RequestForwarder {
@@ -139,10 +146,10 @@ export class RequestForwarder {
       // Where every shard has failed over, each operation finds its own way.
       if (region === engine.region || shard === undefined) return undefined;
       const to = { region, kind, shard };
-      const after = sending.after === undefined ? [] : await this.#shards.positionsOf(sending.after);
+      const needs = await this.#needsOf(sending);
       sending.onSend?.(to);
       const { revision } = engine.account;
-      return this.#ask(to, { kind: 'request', api, message, subject, after, revision }, sinceMs, sending);
+      return this.#ask(to, { kind: 'request', api, message, subject, revision, ...needs }, sinceMs, sending);
     };
     this.#waiting++;
     try {
@@ -172,22 +179,39 @@ export class RequestForwarder {
     });
   }
 
-  /** Answers other regions' requests. If `serve` rejects with `HomeMoved`, the sender repeats its request. */
-  listen<M>(api: string, serve: (message: M) => Promise<Served>): void {
+  /** Waits until this region has the positions. False after `waitMs`, or if replication stalls. */
+  reach(positions: readonly Position[], waitMs: number): Promise<boolean> {
+    return this.#shards.reach(positions, waitMs);
+  }
+
+  /**
+   * Answers other regions' requests. If `serve` rejects with `HomeMoved`, the sender repeats its request.
+   * `lacking` are the writes of `Sending.expected` that this region does not have yet.
+   */
+  listen<M>(api: string, serve: (message: M, lacking: readonly Position[]) => Promise<Served>): void {
     const { region } = this.#engine;
-    this.#handlers.set(api, async ({ subject, message, after, waitMs }): Promise<Outcome> => {
+    this.#handlers.set(api, async ({ subject, message, after, waitMs, expected }): Promise<Outcome> => {
       if (after.length > 0 && !(await this.#shards.reach(after, waitMs)))
         throw new DatabaseError(
           'ServiceUnavailable',
           `The region '${region}' lacks the client's earlier writes.`,
         );
+      const lacking = expected === undefined ? [] : await this.#shards.lacking(expected, EXPECTED_WAIT_MS);
       if (subject !== undefined) {
         demandWriteRole(this.#engine.account, region);
         if (this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
       }
-      const { answer, places } = await serve(message as M);
+      const { answer, places } = await serve(message as M, lacking);
       return { answer, positions: await this.#shards.positionsOf(places) };
     });
+  }
+
+  async #needsOf({ after = [], expected }: Sending): Promise<Pick<ForwardedRequest, 'after' | 'expected'>> {
+    const of = async (places: readonly Place[]) => (places.length === 0 ? [] : this.#shards.positionsOf(places));
+    if (expected === undefined || clusterVersionOf(this.#engine.account) < EXPECTED_VERSION)
+      return { after: await of([...after, ...(expected ?? [])]) };
+    const [needed, wanted] = await Promise.all([of(after), of(expected)]);
+    return { after: needed, expected: wanted };
   }
 
   async #ask<A>(to: Destination, request: ForwardedRequest, sinceMs: number, limit: Limit): Promise<A> {

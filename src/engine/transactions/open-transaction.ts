@@ -72,6 +72,8 @@ export class OpenTransaction {
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: (Omit<PreparedWrite, 'scope'> & { readonly draft: Draft })[] = [];
   #stagedBytes = 0;
+  /** The partitions that the transaction has read or written. */
+  readonly #used = new Set<PartitionReader>();
 
   /** `lock` returns false if another writer holds one of the keys or unique values. */
   constructor(snapshot: ShardSnapshot, lock: (claimant: Claimant) => boolean) {
@@ -93,7 +95,14 @@ export class OpenTransaction {
     return this.#writes.length;
   }
 
-  /** Replaces the snapshot by a later one, before the transaction's first read. */
+  /** Throws a write conflict unless a later snapshot would show the same in all partitions used so far. */
+  demandCurrent(): void {
+    for (const partition of this.#used)
+      if (!this.#snapshot.covers(partition) || this.#snapshot.changed(partition).length > 0)
+        throw writeConflict();
+  }
+
+  /** Replaces the snapshot by a later one, before the transaction's first read or after `demandCurrent`. */
   moveTo(snapshot: ShardSnapshot): void {
     this.#snapshot.close();
     this.#snapshot = snapshot;
@@ -260,5 +269,6 @@ export class OpenTransaction {
     // A reader of a partition that was split begins again with its children.
     partition.demandOpen();
     if (!this.#snapshot.covers(partition)) throw transactionLost();
+    this.#used.add(partition);
   }
 }

@@ -51,9 +51,15 @@ export class OpenTransactions {
     });
   }
 
-  begin({ transaction: id, path, lifetimeMs, holdMs }: BeginRequest): void {
-    if (this.#open.has(id)) return;
+  begin({ transaction: id, path, lifetimeMs, holdMs, advances }: BeginRequest): void {
     const { runtime, directory, host } = this.#options;
+    if (advances) {
+      const open = this.get(id);
+      open.demandCurrent();
+      open.moveTo(host.versions.open());
+      this.replies.noteSnapshot(id);
+    }
+    if (this.#open.has(id)) return;
     const lock = (claimant: Claimant): boolean => this.#reservations.lock(claimant, id);
     const transaction = new OpenTransaction(host.versions.open(), lock);
     this.replies.noteSnapshot(id);

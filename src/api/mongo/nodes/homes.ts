@@ -8,7 +8,7 @@
 
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
-import type { Place, RequestForwarder, Served } from '../../../engine/index.ts';
+import type { Place, Position, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
 import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
@@ -19,6 +19,7 @@ import { type Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.
 import type { Advice } from '../session/next-attempts.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
+import { readPaths } from './read-paths.ts';
 import {
   answerOf,
   listOf,
@@ -160,15 +161,12 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     isOpen: true,
   };
   const endMs = services.runtime.monotonicMs() + timeoutMs;
-  const reads = isStart || command.has('pipeline');
+  const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
   const sending = forwarder.send<Answer>('mongo', subject, messageOf(request), {
     timeoutMs,
-    // A pipeline or transaction may read any collection, and must find what its client has just written.
-    ...(reads && {
-      after: services.catalog
-        .list(isStart ? undefined : String(command.get('$db')))
-        .map((one) => ({ path: one.path })),
-    }),
+    // A pipeline or transaction must find what its client has just written. Later statements may read anything.
+    after: [...read, ...(advice?.awaited ?? [])].map((one) => ({ path: one })),
+    ...(isStart && { expected: services.catalog.list().map((one) => ({ path: one.path })) }),
     onSend(to) {
       if (services.runtime.monotonicMs() >= endMs) throw timeIsOver();
       if (isStart) transactions.set(session, { ...begun, to });
@@ -210,11 +208,13 @@ function abort(forwarder: RequestForwarder, request: Request, session: string): 
 export async function serveForwarded(
   services: Services,
   { payload, client }: ForwardedCommand,
+  lacking: readonly Position[],
 ): Promise<Served> {
   const command = await readCommandInTurns({ payload, isLegacy: false }, services);
   let operation: Operation | undefined;
   let reply = await runHere({ services, client, command, payload }, (begun) => {
     operation = begun;
+    begun.lacking = lacking;
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))
     reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);

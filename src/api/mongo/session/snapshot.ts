@@ -10,7 +10,7 @@ import type { Items } from '../../../engine/index.ts';
 import type { PartitionKey } from '../../../resource/index.ts';
 import { type ShardsOptions, SnapshotShards } from '../../protocol/index.ts';
 import type { MongoError } from '../bson/index.ts';
-import type { Namespace } from '../catalog/collection.ts';
+import type { Collection, Namespace } from '../catalog/collection.ts';
 import { namespaceOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation, Services } from '../operation.ts';
@@ -25,6 +25,8 @@ export interface SnapshotOptions extends ShardsOptions {
   readonly lost: () => MongoError;
   /** Set if another region opened the snapshot: that region serves its reads. */
   readonly servedBy?: string;
+  /** Each read of a collection first waits for this. */
+  readonly catchUp?: (collection: Collection) => Promise<void> | undefined;
 }
 
 export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
@@ -87,6 +89,11 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
       this.#services.engine.items.readMany,
     );
 
+  /** See `SnapshotShards.advance`. */
+  advance(collection: Collection): Promise<void> {
+    return this.#shards.advance(anchorsOf(collection));
+  }
+
   /** Renews the locks of the transaction that uses this snapshot. */
   renew(): void {
     this.#shards.renew();
@@ -103,7 +110,9 @@ export class Snapshot implements Pick<Items, 'scan' | 'readMany'> {
     keys: readonly PartitionKey[] | undefined,
     read: (request: Request) => Promise<Result>,
   ): Promise<Result> {
-    const { lost, servedBy } = this.#options;
+    const { lost, servedBy, catchUp } = this.#options;
+    const catchingUp = catchUp?.(this.#services.catalog.require(request.path));
+    if (catchingUp !== undefined) await catchingUp;
     if (this.#isEnded) throw lost();
     await this.#begin(request.path, keys);
     try {

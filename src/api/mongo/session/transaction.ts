@@ -6,7 +6,7 @@
  */
 
 import { memoryCap } from '../../../base/index.ts';
-import { type ContainerPath, decidesNow, type LongRequest, otherHome } from '../../../engine/index.ts';
+import { type ContainerPath, decidesNow, type LongRequest, otherHome, type Position } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, MongoError } from '../bson/index.ts';
@@ -73,6 +73,10 @@ export class Transaction implements OpenTransaction {
   readonly #advise: (advice: Omit<Advice, 'first'>) => void;
   /** Whether it writes to a collection whose home is this region. */
   #isAtHome = false;
+  /** See `Operation.lacking`. The snapshot may lack these writes. */
+  #lacking: readonly Position[];
+  /** Reads wait for it, because it moves their snapshot. */
+  #catchingUp: Promise<void> | undefined;
 
   constructor(
     operation: Operation,
@@ -82,6 +86,7 @@ export class Transaction implements OpenTransaction {
     this.#startedMs = operation.startedMs;
     this.#startRevision = operation.services.engine.account.revision;
     this.#memory = memory;
+    this.#lacking = operation.lacking ?? [];
     const { services } = operation;
     const id = services.runtime.uuid();
     this.#tracksReads = services.engine.account.shards !== undefined;
@@ -95,6 +100,7 @@ export class Transaction implements OpenTransaction {
       lifetimeMs: TRANSACTION_LIFETIME_MS,
       isExact: operation.nested('readConcern')?.value('level') === 'snapshot',
       lost: snapshotLost,
+      ...(this.#lacking.length > 0 && { catchUp: (collection) => this.#catchUp(collection) }),
     });
     const path = namedPath(operation.body);
     this.#running = path && services.forwarder?.longRequests.begin(path);
@@ -134,6 +140,8 @@ export class Transaction implements OpenTransaction {
     isNew = false,
   ): Promise<void> {
     const { collection, key } = place;
+    const catchingUp = this.#catchUp(collection);
+    if (catchingUp !== undefined) await catchingUp;
     const { rows, charge } = isNew
       ? NOT_READ
       : await this.#snapshot.readMany({ path: collection.path, keys: [key] });
@@ -176,6 +184,27 @@ export class Transaction implements OpenTransaction {
     return this.#plainResult;
   }
 
+  /**
+   * Before the first use of a collection that has lagged: waits for the writes of the client's region, and
+   * moves the snapshot forward to show them. That is a conflict if a collection in use has changed meanwhile.
+   */
+  #catchUp(collection: Collection): Promise<void> | undefined {
+    const { rid } = collection.record;
+    if (!this.#lacking.some(({ containerRid }) => containerRid === rid)) return this.#catchingUp;
+    const positions = this.#lacking.filter(({ containerRid }) => containerRid === rid);
+    this.#lacking = this.#lacking.filter(({ containerRid }) => containerRid !== rid);
+    this.#advise({ awaited: [collection.path] });
+    const catchUp = async (): Promise<void> => {
+      const waitMs = this.#statement?.remainingMs ?? 0;
+      if (!(await this.creations.services.forwarder?.reach(positions, waitMs)))
+        throw new MongoError('HostUnreachable', "The transaction's region lacks the client's earlier writes.");
+      this.requireActive();
+      await this.#snapshot.advance(collection);
+    };
+    this.#catchingUp = this.#catchingUp?.then(catchUp) ?? catchUp();
+    return this.#catchingUp;
+  }
+
   /** Sends the transaction's next attempt to the collection's home, unless it needs this region too. */
   #requireHome({ services: { forwarder, engine, catalog } }: Operation, path: ContainerPath): void {
     const home = forwarder?.homeOf(path);
@@ -189,7 +218,7 @@ export class Transaction implements OpenTransaction {
     const hasMoved = home.awaited.length > 0 || revision > this.#startRevision;
     const { message } = otherHome(`${path.database}.${path.container}`, home.region, engine.region);
     if (this.#isAtHome && !hasMoved) throw new MongoError('OperationNotSupportedInTransaction', message);
-    this.#advise({ decided: path, awaited: [] });
+    this.#advise({ decided: path, awaited: [path] });
     throw new MongoError('WriteConflict', `${message} Retry it in this session, and it runs there.`);
   }
 
