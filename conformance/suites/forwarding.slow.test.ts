@@ -52,6 +52,17 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     }
   });
 
+  test.each(['both', 'one'])('writes take a detour around a link that is cut in %s directions', async (direction) => {
+    const [, home, away] = await shops(`detour-${direction}`);
+    await sell(away);
+    await server.faults.add({ kind: 'cut', from: B, to: C, direction });
+    const rename = () => away.collection('stock').updateOne({ _id: 'pen' }, { $set: { name: 'Pen' } });
+    await expect.poll(() => rename().catch(() => undefined), { timeout: 30_000 }).toBeDefined();
+    await sell(away);
+    await transact(away, (within) => sell(away, within));
+    for (const shop of [home, away]) expect(await shop.collection('stock').findOne()).toMatchObject({ left: 7 });
+  });
+
   const throttleInto = (to, entriesPerSecond) =>
     Promise.all(
       [A, B, C].map((from) => from !== to && server.faults.add({ kind: 'throttle', from, to, entriesPerSecond })),

@@ -1,7 +1,7 @@
 /**
  * A shard's connections to the other regions, for replication and forwarding, and what those have reported.
  */
-import type { AccountState } from '../account/index.ts';
+import { type AccountState, clusterVersionOf, servingRegions } from '../account/index.ts';
 import { assert } from '../base/index.ts';
 import type { Origin } from '../causality/index.ts';
 import {
@@ -23,6 +23,8 @@ import { StabilityTable } from './stability-table.ts';
 import type { RegionStorage } from './storage/region-storage.ts';
 
 const FORWARD_TIMEOUT_MS = 2000;
+/** The cluster version from which a region passes calls on. */
+const RELAY_VERSION = 4;
 
 interface RegionParts {
   readonly origin: Origin;
@@ -63,6 +65,11 @@ export class RegionPeers {
       network: options.network,
       addressOf: (name) => options.addressesOf(name)?.forwarding,
       timeoutMs: FORWARD_TIMEOUT_MS,
+      region: options.region,
+      relays() {
+        const { state } = options.directory;
+        return clusterVersionOf(state) < RELAY_VERSION ? [] : servingRegions(state).map(({ name }) => name);
+      },
     });
   }
 
@@ -76,7 +83,7 @@ export class RegionPeers {
       listenAddresses.forwarding,
       localItems,
       serveForwarded,
-      { batching: this.#options.runtime, warn: this.#options.warn },
+      { batching: this.#options.runtime, warn: this.#options.warn, relay: this.forwarder.relay },
     );
   }
 

@@ -31,7 +31,7 @@ export const STOPPING = 'stopping';
 export class DeciderLink {
   readonly #options: DeciderLinkOptions;
   /** Resolves when the first heartbeat has returned, or the link has closed. */
-  readonly #settled: Promise<void>;
+  readonly settled: Promise<void>;
   #settle = (): void => undefined;
   #caller: Caller | undefined;
   #cancelTick: Cancel;
@@ -43,7 +43,7 @@ export class DeciderLink {
   constructor(options: DeciderLinkOptions) {
     const { runtime, connect } = options;
     this.#options = options;
-    this.#settled = new Promise((resolve) => {
+    this.settled = new Promise((resolve) => {
       this.#settle = resolve;
     });
     this.#cancelTick = runtime.after(TICK_MS, () => this.#tick());
@@ -55,6 +55,10 @@ export class DeciderLink {
     }, onClosed);
   }
 
+  get isConnecting(): boolean {
+    return this.#state === 'connecting';
+  }
+
   /** Whether the link is open, and no heartbeat is overdue. */
   get isHealthy(): boolean {
     return this.#state === 'open' && this.#silentTicks <= OVERDUE_TICKS;
@@ -62,7 +66,7 @@ export class DeciderLink {
 
   /** `unreached`: the question was not sent. `unknown`: it was sent, and got no answer. */
   async call<Answer extends object>(question: object): Promise<Answer | 'unreached' | 'unknown'> {
-    if (this.#state === 'connecting') await this.#settled;
+    if (this.isConnecting) await this.settled;
     if (this.#caller === undefined || !this.isHealthy) return 'unreached';
     this.#pending++;
     try {

@@ -15,13 +15,15 @@ import type { Items } from '../items-interface.ts';
 import { isReadOperation, operationOf, type ReadName } from '../operations.ts';
 import { encodeError, type WireError } from '../routing/wire-error.ts';
 import { type HEARTBEAT, STOPPING } from './decider-link.ts';
-import type { ForwardedCall } from './forwarder.ts';
+import type { RelayedCall } from './decider-routes.ts';
+import type { ForwardedCall, Forwarder } from './forwarder.ts';
 import type { DeciderQuestion, Outcome } from './questions.ts';
 
 /** Serves all that other regions send, except for the reads that any region may serve. */
 export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise<Outcome>;
 
-type Question = ForwardedCall | DeciderQuestion | KeyRequest;
+type Question = ForwardedCall | DeciderQuestion | KeyRequest | RelayedCall;
+type ServeCounted = (question: Exclude<Question, ForwardedCall>) => Promise<Outcome>;
 
 export interface ForwardingListener extends NetworkListener {
   /** Whether a write of another region is still running here. */
@@ -41,15 +43,15 @@ export async function serveForwarding(
   address: string,
   items: Items,
   serve: ServeForwarded,
-  options: Pick<AnswerOptions, 'batching' | 'warn'> = {},
+  { relay, ...options }: Pick<AnswerOptions, 'batching' | 'warn'> & Pick<Forwarder, 'relay'>,
 ): Promise<ForwardingListener> {
   const channels = new Set<Channel>();
   const writers = new Set<Channel>();
   let isStopping = false;
   let running = 0;
   const end = (): void => void running--;
-  const counted: ServeForwarded = (question) => {
-    const serving = serve(question);
+  const counted: ServeCounted = (question) => {
+    const serving = question.kind === 'relay' ? relay(question).then((answer) => ({ answer })) : serve(question);
     running++;
     serving.then(end, end);
     return serving;
@@ -86,8 +88,8 @@ export async function serveForwarding(
   };
 }
 
-async function answer(items: Items, serve: ServeForwarded, call: Question): Promise<Outcome> {
-  if (call.kind === 'keys' || call.kind === 'write' || call.kind === 'request') return serve(call);
+async function answer(items: Items, serve: ServeCounted, call: Question): Promise<Outcome> {
+  if (call.kind === 'keys' || call.kind === 'write' || call.kind === 'request' || call.kind === 'relay') return serve(call);
   if ('revision' in call) return serve(call as DeciderQuestion);
   assert(isReadOperation(call.kind), 'a write names the revision by which it was forwarded');
   return { answer: await operationOf(items, call.kind as ReadName)(call.request) };

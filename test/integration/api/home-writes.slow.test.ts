@@ -145,11 +145,29 @@ describe.each(Object.keys(APIS))('%s', (api) => {
 
   test('behind a cut, a write that was sent has an unknown outcome, and a later one has no effect', async () => {
     const { regions, add, count, failures, until } = await connected();
-    regions.network.cut('B', 'C');
+    for (const other of ['A', 'C']) regions.network.cut('B', other);
     expect([await until(add()), await until(add())]).toEqual(failures);
     regions.heal();
     await regions.run(10_000);
     expect([await until(add()), await until(count())]).toEqual(['ok', 3]);
+  });
+
+  test('a write takes a detour around a broken link, and the direct way once that has healed', async () => {
+    const { regions, add, count, until } = await connected();
+    const trips = async () => {
+      const startMs = regions.machine('C').monotonicMs();
+      expect(await until(add())).toBe('ok');
+      return Math.floor((regions.machine('C').monotonicMs() - startMs) / DELAY_MS / 2);
+    };
+    regions.cut('B', 'C');
+    await regions.run(10_000);
+    await trips();
+    expect([await trips(), await until(count())]).toEqual([2, 3]);
+    regions.heal();
+    await regions.run(10_000);
+    await trips();
+    await regions.run(1_000);
+    expect(await trips()).toBe(1);
   });
 
   test('writes go on while the home moves, loses its write role, and is removed', async () => {
