@@ -3,7 +3,7 @@ import { TableClient } from '@azure/data-tables';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cassandraClients } from '../harness/cassandra.ts';
 import { processLayouts } from '../harness/deployment.ts';
-import { mongoClients } from '../harness/mongo.ts';
+import { mongoClients, replicaSetUri } from '../harness/mongo.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
 const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
@@ -119,5 +119,19 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     for (let n = 0; n < 80; n++) await Promise.all(add(homeTable, homeRows, n));
     const outcomes = await Promise.allSettled(add(awayTable, awayRows, 80));
     expect(outcomes).toMatchObject([{ reason: { statusCode: 408 } }, { reason: { code: 0x1100 } }]);
+  });
+
+  // This test comes last, because it leaves a region down.
+  test('a session reads after its region has died, if the others have its writes', async () => {
+    const db = connectMongo(replicaSetUri(server.apis.mongo)).db('causal');
+    const [notes, tags] = ['notes', 'tags'].map((name) => db.collection(name));
+    for (const { collectionName } of [notes, tags]) await db.createCollection(collectionName);
+    await server.faults.quiesce();
+    const session = db.client.startSession();
+    await tags.insertOne({ _id: 1 }, { session });
+    await notes.insertOne({ _id: 2 }, { session, writeConcern: { w: 3 } });
+    await server.faults.kill(A);
+    expect(await notes.find({}, { session }).toArray()).toEqual([{ _id: 2 }]);
+    expect(await tags.find({}, { session, readPreference: 'secondary' }).toArray()).toEqual([{ _id: 1 }]);
   });
 });

@@ -10,7 +10,7 @@ import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
 import { type ForwardedCommand, serveForwarded } from './nodes/homes.ts';
-import { type NodeMessage, RegionNodes } from './nodes/region-nodes.ts';
+import { type NodeMessage, RegionNodes, type WatermarkMessage } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
 import { ClusterClock } from './session/cluster-time.ts';
@@ -20,6 +20,7 @@ import { NextAttempts } from './session/next-attempts.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { SESSION_TIMEOUT_MINUTES, Sessions } from './session/sessions.ts';
 import { AnsweringShards } from './session/snapshot-company.ts';
+import { Watermarks } from './session/watermarks.ts';
 import { SpanForecast } from './session/span-forecast.ts';
 import { runStatement } from './statement.ts';
 import { Scram } from './wire/scram.ts';
@@ -64,6 +65,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     spans: new SpanForecast(),
     scram: new Scram(context),
     topology: new Topology(context, processId, nodes),
+    watermarks: new Watermarks({ ...context, catalog, clock, nodes }),
     scheduler: new CooperativeScheduler(runtime),
     startedMs: runtime.nowMs(),
     connections: { current: 0, totalCreated: 0 },
@@ -75,9 +77,14 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
     answerNode: (message) => answerNode(services, message as NodeMessage),
-    serveForwarded: (message, lacking) => serveForwarded(forOtherRegions, message as ForwardedCommand, lacking),
+    serveForwarded: async (message, lacking) => {
+      const sent = message as ForwardedCommand | WatermarkMessage;
+      if ('payload' in sent) return serveForwarded(forOtherRegions, sent, lacking);
+      return { answer: await services.watermarks.receive(sent), places: [] };
+    },
     close() {
       stopExpiry();
+      services.watermarks.close();
       services.cursors.expire(Infinity);
       services.topology.close();
     },

@@ -49,6 +49,7 @@ import type { Provisionals } from './session/provisionals.ts';
 import type { AnsweringShards } from './session/snapshot-company.ts';
 import type { SpanForecast } from './session/span-forecast.ts';
 import type { DocumentPlace } from './session/transaction-errors.ts';
+import type { Watermarks } from './session/watermarks.ts';
 import type { Scram } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
 
@@ -76,6 +77,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly spans: SpanForecast;
   readonly scram: Scram;
   readonly topology: Topology;
+  readonly watermarks: Watermarks;
   readonly scheduler: CooperativeScheduler;
   readonly startedMs: number;
   readonly connections: { current: number; totalCreated: number };

@@ -29,7 +29,7 @@ import type { LongRequests } from './long-requests.ts';
 import { notApplied } from './positions.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
-import { RegionShards, unlessMissing } from './region-shards.ts';
+import { RegionShards, unlessMissing, unlessRefused } from './region-shards.ts';
 
 interface RequestForwarderOptions {
   readonly runtime: Runtime;
@@ -177,6 +177,20 @@ export class RequestForwarder {
       attempt: () =>
         this.#ask(to, { kind: 'request', api, message, subject: undefined, after: [], revision }, sinceMs, limit),
     });
+  }
+
+  /** Whether the API in `region` has got the message. That region first waits until it has `after`. */
+  async tell(region: string, api: string, message: unknown, after: readonly Position[]): Promise<boolean> {
+    const { revision } = this.#engine.account;
+    const request = { kind: 'request', api, message, subject: undefined, after, revision } as const;
+    const to = { region, shard: this.#shards.ownShard };
+    const outcome = await this.#shards.forward(to, request).catch(unlessRefused);
+    return outcome !== undefined && 'answer' in outcome;
+  }
+
+  /** What this region has on disk of the places. Leaves out a shard that does not answer. */
+  positionsOf(places: readonly Place[]): Promise<Position[]> {
+    return this.#shards.positionsOf(places);
   }
 
   /** Waits until this region has the positions. False after `waitMs`, or if replication stalls. */

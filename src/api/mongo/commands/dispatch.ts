@@ -1,6 +1,7 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { findRegion, isWriteRegion } from '../../../account/index.ts';
+import { findRegion, isWriteRegion, type RegionRecord } from '../../../account/index.ts';
+import type { HybridTime } from '../../../causality/index.ts';
 import { imitatesAzure, payComputation } from '../../protocol/index.ts';
 import {
   Binary,
@@ -23,7 +24,7 @@ import { type Command, Operation, type Services } from '../operation.ts';
 import { admitAsWhole } from '../patient-operation.ts';
 import { PROFILE_COMMANDS, profileCommandOf } from '../profiler/profile-commands.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
-import { regionOf, seenTimestampOf, timestampFrom } from '../session/cluster-time.ts';
+import { regionOf, seenTimestampOf, timeOf, timestampFrom } from '../session/cluster-time.ts';
 import { authorize } from '../users/authorize.ts';
 import { rightsOf } from '../users/rights.ts';
 import { ROLE_COMMANDS } from '../users/role-commands.ts';
@@ -131,7 +132,9 @@ export async function dispatch(
     if (opid !== 0) unlist = listAsRunning(operation);
     if (opid !== 0 || (body.has('lsid') && isSignedIn(services, client)))
       services.activity.sessions.note(body.get('lsid'), startedMs);
+    if (access === 'write' || body.has('pipeline') || name === 'commitTransaction') services.watermarks.hold(operation);
     const reply = await execute(operation);
+    services.watermarks.release(operation);
     chargeComputation(operation);
     const spreading = access === 'open' ? undefined : services.nodes.spreadCatalog();
     if (spreading !== undefined) await spreading;
@@ -142,10 +145,12 @@ export async function dispatch(
     // A command that touched no data must not move a causally consistent session to this region.
     if (operation.charge === 0 && isSecondary(services)) return reply;
     const time = operationTimeOf(operation);
+    if (access !== 'open' && client.region === undefined) services.watermarks.show(timeOf(time));
     const clusterTime = new Map<string, Value>().set('clusterTime', time).set('signature', SIGNATURE);
     return reply.set('$clusterTime', clusterTime).set('operationTime', time);
   } catch (error) {
     if (running !== undefined) {
+      services.watermarks.release(running);
       chargeComputation(running);
       noteIfSlow(running, undefined, error);
     }
@@ -212,8 +217,10 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
   if (COMMANDS.get(name)?.access === 'open') return executeNow(operation);
   const parked = whileParked(operation);
   if (parked !== undefined) return parked.then(() => execute(operation));
-  const revealing = services.provisionals.reveal(database);
-  return revealing === undefined ? executeNow(operation) : revealing.then(() => executeNow(operation));
+  const awaited = awaitedWatermarkOf(operation);
+  const reveal = (): Promise<unknown> | undefined => services.provisionals.reveal(database);
+  const preparing = awaited ? services.watermarks.request(awaited.region, awaited.time).then(reveal) : reveal();
+  return preparing === undefined ? executeNow(operation) : preparing.then(() => executeNow(operation));
 }
 
 function executeNow(operation: Operation): Doc | Promise<Doc> {
@@ -239,7 +246,30 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   let reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
   if (operation.readsMajority || name === 'getMore')
     reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done));
-  return concern === undefined ? reply : onceReplicated(operation, concern, reply);
+  if (concern === undefined) return reply;
+  // The regions that confirm the writes get their watermark meanwhile.
+  const written = Promise.resolve(reply).then((done) => {
+    services.watermarks.release(operation);
+    services.watermarks.show(timeOf(operationTimeOf(operation)));
+    return done;
+  });
+  return onceReplicated(operation, concern, written);
+}
+
+/** The region and time of a causally consistent read, unless this region is known to have its session's writes. */
+function awaitedWatermarkOf(operation: Operation): { region: RegionRecord; time: HybridTime } | undefined {
+  const { body, services } = operation;
+  const concern = body.get('readConcern');
+  const after = concern instanceof Map ? concern.get('afterClusterTime') : undefined;
+  if (!(after instanceof Timestamp) || body.has('txnNumber')) return undefined;
+  const { account, region: here } = services.engine;
+  const [region, time] = [findRegion(account, regionOf(account, after) ?? here), timeOf(after)];
+  const hasAllWrites = !account.multipleWriteRegions && !isSecondary(services);
+  if (region === undefined || region.name === here || hasAllWrites) return undefined;
+  // The home has all writes of the collection, whichever region the session has used before.
+  const written = writtenPath(body);
+  if (written !== undefined && services.forwarder?.homeOf(written) !== undefined) return undefined;
+  return services.watermarks.hasReached(region, time) ? undefined : { region, time };
 }
 
 function withVariables(command: Command): Command {
@@ -290,7 +320,7 @@ function checkSecondary(operation: Operation, command: Command): void {
 function applyReadConcern(operation: Operation): void {
   const concern = operation.nested('readConcern');
   if (concern === undefined) return;
-  const { account, region } = operation.services.engine;
+  const { account } = operation.services.engine;
   // `provenance` only tells where the concern came from.
   concern.string('provenance');
   const at = concern.value('atClusterTime');
@@ -319,10 +349,9 @@ function applyReadConcern(operation: Operation): void {
     operation.readContext = { consistency: 'Strong' };
   const after = concern.value('afterClusterTime');
   if (after === undefined || operation.body.has('txnNumber')) return;
-  const time = after instanceof Timestamp ? after : concern.wrongType('afterClusterTime', 'timestamp');
-  const servedBy = regionOf(account, time) ?? region;
-  const hasAllWrites = !account.multipleWriteRegions && !isSecondary(operation.services);
-  if (servedBy !== region && !hasAllWrites) operation.readContext = { ...operation.readContext, servedBy };
+  if (!(after instanceof Timestamp)) concern.wrongType('afterClusterTime', 'timestamp');
+  const servedBy = awaitedWatermarkOf(operation)?.region.name;
+  if (servedBy !== undefined) operation.readContext = { ...operation.readContext, servedBy };
 }
 
 /** Regions do not report their lag to drivers, so only the primary is known to meet `maxStalenessSeconds`. */

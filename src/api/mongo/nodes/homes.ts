@@ -35,6 +35,8 @@ import {
 export interface ForwardedCommand {
   readonly payload: Buffer;
   readonly client: Client;
+  /** The sender's cluster time. The command's writes follow it. */
+  readonly time?: HybridTime;
 }
 
 interface Answer extends RunAnswer {
@@ -61,10 +63,14 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   if (!mayLeave || !isSignedIn(services, client)) return runHere(request);
   const sending = forward(forwarder, request);
   if (sending === undefined) return runUnlessParked(request);
+  const { watermarks } = services;
+  watermarks.hold(request);
   return inTime(request, sending).then<Reply, Reply>(
     (answer) => {
+      watermarks.release(request);
       if (answer === undefined) return runUnlessParked(request);
       services.clock.observe(answer.time);
+      watermarks.show(answer.time);
       if (answer.advice !== undefined) {
         const [session = '', txnNumber] = [sessionOf(command.get('lsid')), toNumber(command.get('txnNumber'))];
         services.nextAttempts.note(session, txnNumber, answer.advice, services.runtime.nowMs());
@@ -74,6 +80,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
       return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
     },
     (error: unknown) => {
+      watermarks.release(request);
       // The home recognizes a second attempt of a command that has a number.
       const isRetryable = command.has('txnNumber') && isEngineError(error, 'RequestTimeout');
       const failure = isRetryable ? new MongoError('HostUnreachable', (error as Error).message) : error;
@@ -180,7 +187,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
 
 function messageOf(request: Request): ForwardedCommand {
   const { services, payload } = request;
-  return { payload, client: { region: services.engine.region, ...vouchedFor(request) } };
+  return { payload, time: services.clock.now, client: { region: services.engine.region, ...vouchedFor(request) } };
 }
 
 function endedSessions({ services, client, command }: Request): string[] {
@@ -207,9 +214,10 @@ function abort(forwarder: RequestForwarder, request: Request, session: string): 
 /** The home's side. */
 export async function serveForwarded(
   services: Services,
-  { payload, client }: ForwardedCommand,
+  { payload, client, time = 0 }: ForwardedCommand,
   lacking: readonly Position[],
 ): Promise<Served> {
+  services.clock.observe(time);
   const command = await readCommandInTurns({ payload, isLegacy: false }, services);
   let operation: Operation | undefined;
   let reply = await runHere({ services, client, command, payload }, (begun) => {

@@ -14,12 +14,23 @@
  */
 import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';
+import type { HybridTime, Origin } from '../../../causality/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
 import type { Client } from '../client.ts';
 import type { ProfileChange } from '../profiler/profiler.ts';
 
+/** From the region of `origin`: its watermark, or a request for one. See session/watermarks.ts. */
+export interface WatermarkMessage {
+  readonly kind: 'watermark' | 'wanted';
+  readonly origin: Origin;
+  readonly time: HybridTime;
+}
+
 export type NodeMessage =
+  | (WatermarkMessage & { readonly kind: 'watermark' })
+  /** Answered by `Watermarks.floor`. */
+  | { readonly kind: 'floor'; readonly time: HybridTime }
   /** Runs a command for a client that the sender has authenticated. `payload` is that of an OP_MSG. */
   | { readonly kind: 'run'; readonly payload: Buffer; readonly client: Client }
   /**

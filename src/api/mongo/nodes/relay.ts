@@ -189,6 +189,10 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
       const isForwarded = services.forwardedTransactions.get(session)?.txnNumber === txnNumber;
       return isForwarded || services.sessions.holds(session, txnNumber) ? nodes.self : undefined;
     }
+    case 'watermark':
+      return services.watermarks.note(message);
+    case 'floor':
+      return services.watermarks.floor(message.time);
     case 'announce':
       return topology.repeat();
     case 'operations':
