@@ -15,7 +15,6 @@ import {
   foldedRegionName,
   type Home,
   movedHomes,
-  type RegionRecord,
   type RegionRole,
   regionNameProblem,
   regionsWithHomes,
@@ -26,10 +25,11 @@ import {
 import type { RegionStatus } from '../api/management/index.ts';
 import { assert, type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { hasAllOf, lacksRangesOf } from '../region/index.ts';
+import { hasAllOf } from '../region/index.ts';
 import { type Runtime, sleep, waitUntil } from '../runtime/index.ts';
 import { Handovers, type HandoversOptions } from './deciders/handovers.ts';
 import { completeReports, estimateRisk, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import { demandWayBack, type Polling, rehearse } from './rehearsal.ts';
 import { changeRole } from './role-change.ts';
 import { Succession } from './succession.ts';
 
@@ -66,7 +66,7 @@ export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observe
 const POLL_MS = 20;
 /** The longest that writes pause while the write region changes. */
 const HANDOVER_MS = 5_000;
-/** How long a lagging successor may catch up before writes are paused for a second attempt. */
+/** How long a lagging successor may catch up before writes are paused. */
 const APPROACH_MS = 30_000;
 /** How long a new write region waits for the lost region's writes that other regions have. */
 const INHERIT_MS = 2_000;
@@ -136,11 +136,17 @@ export class RegionChanges {
         `The region '${region}' does not answer. Start it, or force its removal and lose its unsent writes.`,
       );
     }
-    if (!isForced && before !== undefined) await this.#demandWayBack(before);
-    const { state } = directory;
     const removal = { kind: 'beginRemoval', region } as const;
+    const others = () => servingRegions(directory.state).flatMap(({ name }) => (name === region ? [] : name));
+    const refusal = `The region '${region}' was not removed`;
+    if (!isForced && before !== undefined) {
+      applyCommand(directory.state, removal);
+      await demandWayBack(this.#polling, directory.state, before);
+      if (before.phase === undefined)
+        await rehearse(this.#polling, { from: region, into: others(), timeoutMs: REMOVAL_MS, refusal });
+    }
+    const { state } = directory;
     await (isForced ? directory.execute(removal) : this.#executePlanned(removal));
-    const others = () => servingRegions(directory.state).map(({ name }) => name);
     const isDrained =
       isThere &&
       (await this.#isDrained(region, others, REMOVAL_MS)) &&
@@ -150,11 +156,14 @@ export class RegionChanges {
       // leaving, as after a restart, only `isInterrupted` tells whether it had been serving.
       const wasOffline =
         before?.phase === 'offline' || (before?.phase === 'leaving' && !before.isInterrupted);
-      await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
+      const wasServing = before?.phase === undefined || (before.phase === 'leaving' && !wasOffline);
+      const priority = state.regions.findIndex(({ name }) => name === region);
+      if (wasServing) await directory.execute({ kind: 'cancelRemoval', region, priority });
+      else await directory.execute({ kind: wasOffline ? 'takeOffline' : 'bringOnline', region });
       if (!wasOffline) await hosts.join(region);
       throw new DatabaseError(
         'ServiceUnavailable',
-        `The region '${region}' was not removed: no other region replicated all its writes in time.`,
+        `${refusal}: no other region replicated all its writes in time.`,
       );
     }
     const homes = isDrained ? [] : movedHomes(state, directory.state, region);
@@ -175,21 +184,6 @@ export class RegionChanges {
     await waitUntil(runtime, isDone, { pollMs: POLL_MS, timeoutMs: REMOVAL_MS });
   }
 
-  /**
-   * Refuses to remove a member of the quorum set while the write region is down. The removal can fail, and
-   * only the write region could let it into the set again.
-   */
-  async #demandWayBack({ name, origin }: RegionRecord): Promise<void> {
-    const { directory, hosts } = this.#options;
-    const { consistency, quorum, regions } = directory.state;
-    if (consistency.level !== 'Strong' || !quorum.origins.includes(origin)) return;
-    if ((await hosts.status(regions[0]?.name ?? ''))?.isServing === true) return;
-    throw new DatabaseError(
-      'ServiceUnavailable',
-      `The region '${name}' was kept: the write region is down, and may have to fail over to it.`,
-    );
-  }
-
   async #dismiss(region: string): Promise<void> {
     const { directory, hosts } = this.#options;
     if (findRegion(directory.state, region)?.phase !== 'leaving') {
@@ -202,29 +196,15 @@ export class RegionChanges {
   /** A planned failover: changes the write region of a single-write account without losing a write. */
   failOver(to: string): Promise<void> {
     return this.#turns.take(async () => {
-      if (await this.#handOver(to)) return;
-      // The successor lags too much to wait for it while writes are paused. Let it catch up, and try again.
-      if ((await this.#comesNear(to)) && (await this.#handOver(to))) return;
-      throw new DatabaseError(
-        'ServiceUnavailable',
-        `The failover was cancelled: '${to}' did not catch up in time.`,
-      );
+      const { from } = applyCommand(this.#options.directory.state, { kind: 'beginHandover', to }).result;
+      const refusal = 'The failover was cancelled';
+      // Under a heavy load, the successor may fall behind again before writes pause.
+      for (let attempts = 0; attempts < 2; attempts++) {
+        await rehearse(this.#polling, { from, into: [to], timeoutMs: APPROACH_MS, refusal });
+        if (await this.#handOver(to)) return;
+      }
+      throw new DatabaseError('ServiceUnavailable', `${refusal}: '${to}' did not catch up in time.`);
     });
-  }
-
-  /** Waits until `to` has the writes that the write region has now. Returns false on timeout. */
-  async #comesNear(to: string): Promise<boolean> {
-    const { directory, hosts } = this.#options;
-    const from = directory.state.regions[0]?.name ?? '';
-    let goal = await hosts.status(from);
-    if (goal === undefined) return false;
-    const goals = async () => {
-      const own = await hosts.status(to);
-      if (own !== undefined && goal !== undefined && lacksRangesOf(own, goal))
-        goal = (await hosts.status(from)) ?? goal;
-      return goal === undefined ? [] : [goal];
-    };
-    return this.#hasAllOf(to, goals, APPROACH_MS);
   }
 
   async #handOver(to: string): Promise<boolean> {
@@ -298,8 +278,8 @@ export class RegionChanges {
     await this.#takeOver(await new Succession({ ...this.#options, ...this.#polling, lost, scope }).run());
   }
 
-  get #polling() {
-    return { ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
+  get #polling(): Polling {
+    return { runtime: this.#options.runtime, ask: this.#ask.bind(this), pause: this.#pause.bind(this) };
   }
 
   /** Takes a region offline that is not the account's only write region, but may be that of some shards. */
@@ -371,16 +351,17 @@ export class RegionChanges {
   async #changeWriteMode(isMultiple: boolean, how: { readonly keepsRoles?: true } = {}): Promise<void> {
     const { directory, hosts } = this.#options;
     if (directory.state.multipleWriteRegions === isMultiple) return;
-    await directory.execute({ kind: 'beginWriteModeChange', isMultiple });
+    const begin = { kind: 'beginWriteModeChange', isMultiple } as const;
+    applyCommand(directory.state, begin);
+    const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
+    const ways = others.map((other) => ({ from: isMultiple ? first : other, into: [isMultiple ? other : first] }));
+    const refusal = 'The write mode was not changed';
+    await Promise.all(ways.map((way) => rehearse(this.#polling, { ...way, timeoutMs: HANDOVER_MS, refusal })));
+    await directory.execute(begin);
     try {
-      const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
-      const drain = (from: string, to: string) => this.#isDrained(from, () => [to], HANDOVER_MS);
-      const drained = others.map((other) => (isMultiple ? drain(first, other) : drain(other, first)));
+      const drained = ways.map(({ from, into }) => this.#isDrained(from, () => into, HANDOVER_MS));
       if ((await Promise.all(drained)).includes(false))
-        throw new DatabaseError(
-          'ServiceUnavailable',
-          'The write mode was not changed: a region is down or lags.',
-        );
+        throw new DatabaseError('ServiceUnavailable', `${refusal}: a region is down or lags.`);
       await directory.execute({ kind: 'changeWriteMode', isMultiple, ...how });
       // Readers must know whose leases they need before a new write region begins.
       await Promise.all([first, ...others].map((region) => hosts.fence(region)));

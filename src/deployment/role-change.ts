@@ -1,5 +1,6 @@
 /** Changes the role of one region, and waits between the steps for what makes the change safe. */
 import {
+  applyCommand,
   type Command,
   type Directory,
   type RegionRole,
@@ -9,19 +10,14 @@ import {
 import type { RegionStatus } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf, lacksRangesOf } from '../region/index.ts';
-import type { Runtime } from '../runtime/index.ts';
+import { type Polling, rehearse } from './rehearsal.ts';
 
-export interface RoleChangeOptions {
-  readonly runtime: Runtime;
+export interface RoleChangeOptions extends Polling {
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   readonly region: string;
   readonly role: RegionRole;
   /** See `Handovers.executePlanned`. */
   readonly executePlanned: (command: Command) => Promise<unknown>;
-  /** The statuses of those of the regions that answer, in the same order. */
-  readonly ask: (regions: readonly string[]) => Promise<RegionStatus[]>;
-  /** Waits between two polls; rejects when the server stops. */
-  readonly pause: () => Promise<void>;
 }
 
 /** The longest wait between the steps. A region that loses its write role refuses writes meanwhile. */
@@ -31,7 +27,14 @@ const WAIT_MS = 5_000;
 export async function changeRole(options: RoleChangeOptions): Promise<void> {
   const { directory, region, role } = options;
   const wasWriter = writeRegions(directory.state).some(({ name }) => name === region);
-  await options.executePlanned({ kind: 'beginRoleChange', region, role });
+  const begin = { kind: 'beginRoleChange', region, role } as const;
+  if (wasWriter && role === 'read') {
+    applyCommand(directory.state, begin);
+    const into = writeRegions(directory.state).flatMap(({ name }) => (name === region ? [] : name));
+    const refusal = `The role of '${region}' was not changed`;
+    await rehearse(options, { from: region, into, timeoutMs: WAIT_MS, refusal });
+  }
+  await options.executePlanned(begin);
   try {
     if (wasWriter && role === 'read') await drain(options);
     else if (!wasWriter && role !== 'read') await announce(options);

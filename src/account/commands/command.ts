@@ -253,6 +253,12 @@ export type RegionCommand =
     }
   | { readonly kind: 'beginRemoval'; readonly region: string }
   | {
+      /** Lets a leaving region that served until then serve again, at this index of the failover order. */
+      readonly kind: 'cancelRemoval';
+      readonly region: string;
+      readonly priority: number;
+    }
+  | {
       /** Removes a leaving region once its writes are replicated or their loss is accepted. */
       readonly kind: 'completeRemoval';
       readonly region: string;
@@ -374,6 +380,7 @@ export interface CommandResults {
   readonly takeOver: undefined;
   readonly takeOffline: RegionRecord;
   readonly bringOnline: RegionRecord;
+  readonly cancelRemoval: RegionRecord;
   readonly changeAutomaticFailover: undefined;
   readonly beginRoleChange: undefined;
   readonly completeRoleChange: undefined;

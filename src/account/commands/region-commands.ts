@@ -7,8 +7,8 @@
  *              bringOnline │   └─ bringOnline ──│──────────────────────┘
  *                        offline ◄──────────────┘ takeOffline
  *
- * A region that is joining because its removal failed can be taken offline too. So can one that is leaving
- * and did not serve until then: that is the way back for one that was offline.
+ * A failed removal leads back to where it began: `cancelRemoval` to serving, `bringOnline` to joining, and
+ * `takeOffline` to offline.
  *
  * A single-write account changes its write region in steps, and no region accepts writes until the last.
  * The steps are `beginHandover` and `passHandover` if the old write region is healthy, or `takeOffline` if
@@ -66,6 +66,8 @@ function decideByKind(state: AccountState, command: RegionCommand): Decision {
       return admitRegion(state, command);
     case 'beginRemoval':
       return beginRemoval(state, command);
+    case 'cancelRemoval':
+      return cancelRemoval(state, command);
     case 'completeRemoval':
       return completeRemoval(state, command);
     case 'changePriorities':
@@ -190,6 +192,15 @@ function beginRemoval(state: AccountState, { region }: Of<'beginRemoval'>): Deci
     );
   }
   return moved(state, record, 'leaving');
+}
+
+/** The region has replicated all along, so it need not catch up as a joining one must. */
+function cancelRemoval(state: AccountState, { region, priority }: Of<'cancelRemoval'>): Decision<RegionRecord> {
+  const record = demandPhase(state, region, ['leaving']);
+  const others = state.regions.filter((one) => one !== record);
+  // The write region of a single-write account may have changed meanwhile, and must stay first.
+  const place = Math.max(priority, state.multipleWriteRegions ? 0 : 1);
+  return moved(state, record, undefined, others.toSpliced(place, 0, record));
 }
 
 function completeRemoval(state: AccountState, { region }: Of<'completeRemoval'>): Decision<undefined> {
@@ -425,12 +436,13 @@ function moved(
   state: AccountState,
   record: RegionRecord,
   phase: RegionPhase | undefined,
+  order = state.regions,
 ): Decision<RegionRecord> {
   const { phase: before, isInterrupted = before === undefined, ...bare } = record;
   const mark = isInterrupted && phase !== 'offline' ? { isInterrupted } : {};
   const result: RegionRecord = phase === undefined ? bare : { ...bare, phase, ...mark };
   const regions = inOrder(
-    state.regions.map((one) => (one === record ? result : one)),
+    order.map((one) => (one === record ? result : one)),
     state,
   );
   const { quorum } = state;

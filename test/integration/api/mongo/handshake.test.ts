@@ -106,9 +106,11 @@ test('a write during a planned failover is refused only once its retry can succe
   );
   const insert = { insert: 'c', documents: [{}] };
   await regions.until(old.run(insert));
+  await regions.run(100);
   regions.isolate(to);
-  await regions.until(old.run(insert));
+  // The successor passes the rehearsal, and then lacks this write.
   const failover = regions.changes.failOver(to);
+  await regions.until(old.run(insert));
   await regions.run(100);
   const retried = old
     .run({ ...insert, ...RETRYABLE })
