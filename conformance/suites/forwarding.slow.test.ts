@@ -36,7 +36,10 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
 
   test('a transaction commits in every region, whatever its first statement, unless it needs two homes', async () => {
     const sides = await shops('order');
-    const openings = [(orders, within) => orders.insertOne({}, within), (orders, within) => orders.findOne({}, within)];
+    const openings = [
+      (orders, within) => orders.insertOne({}, within),
+      (orders, within) => orders.findOne({}, within),
+    ];
     const purchase = (shop, open) =>
       transact(shop, (within) => open(shop.collection('orders'), within).then(() => sell(shop, within)));
     await Promise.all(sides.flatMap((shop) => openings.map((open) => purchase(shop, open))));
@@ -52,20 +55,26 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     }
   });
 
-  test.each(['both', 'one'])('writes take a detour around a link that is cut in %s directions', async (direction) => {
-    const [, home, away] = await shops(`detour-${direction}`);
-    await sell(away);
-    await server.faults.add({ kind: 'cut', from: B, to: C, direction });
-    const rename = () => away.collection('stock').updateOne({ _id: 'pen' }, { $set: { name: 'Pen' } });
-    await expect.poll(() => rename().catch(() => undefined), { timeout: 30_000 }).toBeDefined();
-    await sell(away);
-    await transact(away, (within) => sell(away, within));
-    for (const shop of [home, away]) expect(await shop.collection('stock').findOne()).toMatchObject({ left: 7 });
-  });
+  test.each(['both', 'one'])(
+    'writes take a detour around a link that is cut in %s directions',
+    async (direction) => {
+      const [, home, away] = await shops(`detour-${direction}`);
+      await sell(away);
+      await server.faults.add({ kind: 'cut', from: B, to: C, direction });
+      const rename = () => away.collection('stock').updateOne({ _id: 'pen' }, { $set: { name: 'Pen' } });
+      await expect.poll(() => rename().catch(() => undefined), { timeout: 30_000 }).toBeDefined();
+      await sell(away);
+      await transact(away, (within) => sell(away, within));
+      for (const shop of [home, away])
+        expect(await shop.collection('stock').findOne()).toMatchObject({ left: 7 });
+    },
+  );
 
   const throttleInto = (to, entriesPerSecond) =>
     Promise.all(
-      [A, B, C].map((from) => from !== to && server.faults.add({ kind: 'throttle', from, to, entriesPerSecond })),
+      [A, B, C].map(
+        (from) => from !== to && server.faults.add({ kind: 'throttle', from, to, entriesPerSecond }),
+      ),
     );
   async function insertEach(collection, count) {
     for (let n = 0; n < count; n++) await collection.insertOne({ n });
@@ -93,7 +102,10 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
       expect(await away.collection('orders').findOne({}, within)).toEqual({ _id: 'first' });
     });
     await away.collection('orders').insertOne({ _id: 'second' });
-    await away.collection('open').aggregate([{ $merge: 'stock' }]).toArray();
+    await away
+      .collection('open')
+      .aggregate([{ $merge: 'stock' }])
+      .toArray();
     expect(await home.collection('stock').distinct('_id')).toEqual(['first', 'pen', 'second']);
     expect(await home.collection('clicks').countDocuments()).toBeLessThan(150);
   });

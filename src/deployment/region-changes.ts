@@ -354,9 +354,14 @@ export class RegionChanges {
     const begin = { kind: 'beginWriteModeChange', isMultiple } as const;
     applyCommand(directory.state, begin);
     const [first = '', ...others] = directory.state.regions.map(({ name }) => name);
-    const ways = others.map((other) => ({ from: isMultiple ? first : other, into: [isMultiple ? other : first] }));
+    const ways = others.map((other) => ({
+      from: isMultiple ? first : other,
+      into: [isMultiple ? other : first],
+    }));
     const refusal = 'The write mode was not changed';
-    await Promise.all(ways.map((way) => rehearse(this.#polling, { ...way, timeoutMs: HANDOVER_MS, refusal })));
+    await Promise.all(
+      ways.map((way) => rehearse(this.#polling, { ...way, timeoutMs: HANDOVER_MS, refusal })),
+    );
     await directory.execute(begin);
     try {
       const drained = ways.map(({ from, into }) => this.#isDrained(from, () => into, HANDOVER_MS));

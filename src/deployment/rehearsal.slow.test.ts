@@ -18,14 +18,17 @@ test.each([
   ['a change to one write region', true, ({ changes }) => changes.changeWriteMode(false), 'B'],
   ['a change to several write regions', false, ({ changes }) => changes.changeWriteMode(true)],
   ['a failover', false, ({ changes }) => changes.failOver('B')],
-])('%s that is refused behind a cut has paused no write', async (_, multipleWriteRegions, change, writer = 'A') => {
-  const regions = await open({ multipleWriteRegions });
-  regions.isolate(writer);
-  await regions.until(regions.write(writer, 'x', 1));
-  const { revision } = regions.directory.state;
-  expect(await regions.refusal(change(regions))).toBe('ServiceUnavailable');
-  expect(regions.directory.state.revision).toBe(revision);
-});
+])(
+  '%s that is refused behind a cut has paused no write',
+  async (_, multipleWriteRegions, change, writer = 'A') => {
+    const regions = await open({ multipleWriteRegions });
+    regions.isolate(writer);
+    await regions.until(regions.write(writer, 'x', 1));
+    const { revision } = regions.directory.state;
+    expect(await regions.refusal(change(regions))).toBe('ServiceUnavailable');
+    expect(regions.directory.state.revision).toBe(revision);
+  },
+);
 
 test('a failover to a region that is down is refused at once', async () => {
   const regions = await open();

@@ -41,7 +41,8 @@ export async function rehearse({ runtime, ask, pause }: Polling, rehearsal: Rehe
   for (; ; others = await ask(into)) {
     const written: RegionStatus = goal;
     if (others.some((other) => hasAllOf(other, written))) return;
-    if (runtime.monotonicMs() >= deadlineMs) throw refuse(`${named} did not get the writes of '${from}' in time`);
+    if (runtime.monotonicMs() >= deadlineMs)
+      throw refuse(`${named} did not get the writes of '${from}' in time`);
     await pause();
     // The goal is useless if it names a range that has been split since.
     if (others.some((other) => lacksRangesOf(other, written))) goal = (await ask([from]))[0] ?? written;

@@ -194,7 +194,14 @@ export class EngineRegion {
       origin,
       directory,
       host: this.host,
-      forwarder: createForwarder({ runtime, network, addressOf: (other) => other, timeoutMs: 500, region: name, relays: () => [] }),
+      forwarder: createForwarder({
+        runtime,
+        network,
+        addressOf: (other) => other,
+        timeoutMs: 500,
+        region: name,
+        relays: () => [],
+      }),
       gate: this.gate,
       runner: {
         ...runner,
@@ -232,7 +239,13 @@ export class EngineRegion {
   /** Answers the other regions from here on; again after `deafen`. */
   async listen(): Promise<void> {
     const { network, name } = this.#given;
-    const listener = await serveForwarding(network, name, this.parts.localItems, this.parts.serveForwarded, {});
+    const listener = await serveForwarding(
+      network,
+      name,
+      this.parts.localItems,
+      this.parts.serveForwarded,
+      {},
+    );
     this.#stopListening = () => listener.close();
   }
 

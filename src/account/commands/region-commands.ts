@@ -195,7 +195,10 @@ function beginRemoval(state: AccountState, { region }: Of<'beginRemoval'>): Deci
 }
 
 /** The region has replicated all along, so it need not catch up as a joining one must. */
-function cancelRemoval(state: AccountState, { region, priority }: Of<'cancelRemoval'>): Decision<RegionRecord> {
+function cancelRemoval(
+  state: AccountState,
+  { region, priority }: Of<'cancelRemoval'>,
+): Decision<RegionRecord> {
   const record = demandPhase(state, region, ['leaving']);
   const others = state.regions.filter((one) => one !== record);
   // The write region of a single-write account may have changed meanwhile, and must stay first.

@@ -10,7 +10,14 @@ test('a 429 from another region keeps its retry time', async () => {
   const network = createLocalNetwork(runtime);
   const list = () => Promise.reject(new DatabaseError('TooManyRequests', 'Later.', { retryAfterMs: 750 }));
   const listener = await serveForwarding(network, 'B', { list } as unknown as Items, undefined, {});
-  const forwarder = createForwarder({ runtime, network, addressOf: () => 'B', timeoutMs: 10_000, region: 'A', relays: () => [] });
+  const forwarder = createForwarder({
+    runtime,
+    network,
+    addressOf: () => 'B',
+    timeoutMs: 10_000,
+    region: 'A',
+    relays: () => [],
+  });
   const request = { path: { database: 'd', container: 'c' } };
   const error = await forwarder.call('B', { kind: 'list', request }).catch((thrown) => thrown);
   forwarder.close();

@@ -51,7 +51,8 @@ export async function serveForwarding(
   let running = 0;
   const end = (): void => void running--;
   const counted: ServeCounted = (question) => {
-    const serving = question.kind === 'relay' ? relay(question).then((answer) => ({ answer })) : serve(question);
+    const serving =
+      question.kind === 'relay' ? relay(question).then((answer) => ({ answer })) : serve(question);
     running++;
     serving.then(end, end);
     return serving;
@@ -89,7 +90,8 @@ export async function serveForwarding(
 }
 
 async function answer(items: Items, serve: ServeCounted, call: Question): Promise<Outcome> {
-  if (call.kind === 'keys' || call.kind === 'write' || call.kind === 'request' || call.kind === 'relay') return serve(call);
+  if (call.kind === 'keys' || call.kind === 'write' || call.kind === 'request' || call.kind === 'relay')
+    return serve(call);
   if ('revision' in call) return serve(call as DeciderQuestion);
   assert(isReadOperation(call.kind), 'a write names the revision by which it was forwarded');
   return { answer: await operationOf(items, call.kind as ReadName)(call.request) };

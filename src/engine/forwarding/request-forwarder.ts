@@ -175,7 +175,12 @@ export class RequestForwarder {
       sinceMs,
       find: () => ({ ...to, awaited: [] }),
       attempt: () =>
-        this.#ask(to, { kind: 'request', api, message, subject: undefined, after: [], revision }, sinceMs, limit),
+        this.#ask(
+          to,
+          { kind: 'request', api, message, subject: undefined, after: [], revision },
+          sinceMs,
+          limit,
+        ),
     });
   }
 
@@ -221,7 +226,8 @@ export class RequestForwarder {
   }
 
   async #needsOf({ after = [], expected }: Sending): Promise<Pick<ForwardedRequest, 'after' | 'expected'>> {
-    const of = async (places: readonly Place[]) => (places.length === 0 ? [] : this.#shards.positionsOf(places));
+    const of = async (places: readonly Place[]) =>
+      places.length === 0 ? [] : this.#shards.positionsOf(places);
     if (expected === undefined || clusterVersionOf(this.#engine.account) < EXPECTED_VERSION)
       return { after: await of([...after, ...(expected ?? [])]) };
     const [needed, wanted] = await Promise.all([of(after), of(expected)]);
@@ -236,7 +242,8 @@ export class RequestForwarder {
     const { positions = [] } = outcome;
     // An answer often overtakes its writes, so one that comes at the last moment still waits briefly.
     const leastMs = request.subject?.isLong === true ? timeoutMs : timeoutMs * (1 - RETRY_SHARE);
-    if (!(await this.#shards.reach(positions, Math.max(leftMs(), leastMs))) && to.kind === 'home') throw notApplied(to.region);
+    if (!(await this.#shards.reach(positions, Math.max(leftMs(), leastMs))) && to.kind === 'home')
+      throw notApplied(to.region);
     return answerOf(outcome) as A;
   }
 

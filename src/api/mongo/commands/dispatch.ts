@@ -132,7 +132,8 @@ export async function dispatch(
     if (opid !== 0) unlist = listAsRunning(operation);
     if (opid !== 0 || (body.has('lsid') && isSignedIn(services, client)))
       services.activity.sessions.note(body.get('lsid'), startedMs);
-    if (access === 'write' || body.has('pipeline') || name === 'commitTransaction') services.watermarks.hold(operation);
+    if (access === 'write' || body.has('pipeline') || name === 'commitTransaction')
+      services.watermarks.hold(operation);
     const reply = await execute(operation);
     services.watermarks.release(operation);
     chargeComputation(operation);
@@ -219,7 +220,9 @@ export function execute(operation: Operation): Doc | Promise<Doc> {
   if (parked !== undefined) return parked.then(() => execute(operation));
   const awaited = awaitedWatermarkOf(operation);
   const reveal = (): Promise<unknown> | undefined => services.provisionals.reveal(database);
-  const preparing = awaited ? services.watermarks.request(awaited.region, awaited.time).then(reveal) : reveal();
+  const preparing = awaited
+    ? services.watermarks.request(awaited.region, awaited.time).then(reveal)
+    : reveal();
   return preparing === undefined ? executeNow(operation) : preparing.then(() => executeNow(operation));
 }
 

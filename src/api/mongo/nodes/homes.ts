@@ -72,7 +72,10 @@ export function runInItsRegion(request: Request): Promise<Reply> {
       services.clock.observe(answer.time);
       watermarks.show(answer.time);
       if (answer.advice !== undefined) {
-        const [session = '', txnNumber] = [sessionOf(command.get('lsid')), toNumber(command.get('txnNumber'))];
+        const [session = '', txnNumber] = [
+          sessionOf(command.get('lsid')),
+          toNumber(command.get('txnNumber')),
+        ];
         services.nextAttempts.note(session, txnNumber, answer.advice, services.runtime.nowMs());
       }
       const reply = replyOf(answer, client);
@@ -125,9 +128,7 @@ function runUnlessParked(request: Request): Promise<Reply> {
   if (path === undefined || !catalog.isParked(path)) return runHere(request);
   const polling = { pollMs: PARKED_POLL_MS, timeoutMs: toNumber(command.get('maxTimeMS')) || Infinity };
   return waitUntil(runtime, () => !catalog.isParked(path), polling).then<Reply>((isBack) =>
-    isBack
-      ? runInItsRegion(request)
-      : errorReply(timeIsOver(), services, command),
+    isBack ? runInItsRegion(request) : errorReply(timeIsOver(), services, command),
   );
 }
 
@@ -187,7 +188,11 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
 
 function messageOf(request: Request): ForwardedCommand {
   const { services, payload } = request;
-  return { payload, time: services.clock.now, client: { region: services.engine.region, ...vouchedFor(request) } };
+  return {
+    payload,
+    time: services.clock.now,
+    client: { region: services.engine.region, ...vouchedFor(request) },
+  };
 }
 
 function endedSessions({ services, client, command }: Request): string[] {

@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest';
 import { NextAttempts } from './next-attempts.ts';
 
-const [orders, stock, carts] = ['orders', 'stock', 'carts'].map((container) => ({ database: 'd', container }));
+const [orders, stock, carts] = ['orders', 'stock', 'carts'].map((container) => ({
+  database: 'd',
+  container,
+}));
 
 function advised() {
   const attempts = new NextAttempts();

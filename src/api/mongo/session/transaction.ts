@@ -6,7 +6,13 @@
  */
 
 import { memoryCap } from '../../../base/index.ts';
-import { type ContainerPath, decidesNow, type LongRequest, otherHome, type Position } from '../../../engine/index.ts';
+import {
+  type ContainerPath,
+  decidesNow,
+  type LongRequest,
+  otherHome,
+  type Position,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, MongoError } from '../bson/index.ts';
@@ -106,7 +112,8 @@ export class Transaction implements OpenTransaction {
     this.#running = path && services.forwarder?.longRequests.begin(path);
     this.#advise = (advice) => {
       const { nextAttempts, runtime } = services;
-      if (path) nextAttempts.note(commit.session, commit.sequence, { first: path, ...advice }, runtime.nowMs());
+      if (path)
+        nextAttempts.note(commit.session, commit.sequence, { first: path, ...advice }, runtime.nowMs());
     };
   }
 
@@ -197,7 +204,10 @@ export class Transaction implements OpenTransaction {
     const catchUp = async (): Promise<void> => {
       const waitMs = this.#statement?.remainingMs ?? 0;
       if (!(await this.creations.services.forwarder?.reach(positions, waitMs)))
-        throw new MongoError('HostUnreachable', "The transaction's region lacks the client's earlier writes.");
+        throw new MongoError(
+          'HostUnreachable',
+          "The transaction's region lacks the client's earlier writes.",
+        );
       this.requireActive();
       await this.#snapshot.advance(collection);
     };

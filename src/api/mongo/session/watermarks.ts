@@ -161,7 +161,8 @@ export class Watermarks {
     if (time < wanted) this.#sendIn(INTERVAL_MS);
     const tokens = new Map(positions.map((one) => [nameOf(one), one.sessionToken]));
     for (const region of servingRegions(engine.account))
-      if (region.name !== engine.region) this.#tell(forwarder, region, { time, positions, tokens }).catch(onFault);
+      if (region.name !== engine.region)
+        this.#tell(forwarder, region, { time, positions, tokens }).catch(onFault);
   }
 
   async #tell(
@@ -169,7 +170,12 @@ export class Watermarks {
     { name, origin }: RegionRecord,
     { time, positions, tokens }: Pick<Receiver, 'time' | 'tokens'> & { readonly positions: Position[] },
   ): Promise<void> {
-    const receiver = this.#receivers.get(origin) ?? { time: 0, tokens: new Map(), sentTime: 0, unanswered: 0 };
+    const receiver = this.#receivers.get(origin) ?? {
+      time: 0,
+      tokens: new Map(),
+      sentTime: 0,
+      unanswered: 0,
+    };
     this.#receivers.set(origin, receiver);
     if (time <= receiver.sentTime) return;
     if (receiver.unanswered >= UNANSWERED_MAX) return this.#sendIn(INTERVAL_MS);

@@ -14,7 +14,8 @@ async function open() {
   });
   const clients = {};
   for (const name of regions.names) clients[name] = await regions.until(connectMongo(endpoint(name)));
-  for (const insert of ['notes', 'tags']) await regions.until(clients.A.run({ insert, documents: [{ _id: 0 }] }));
+  for (const insert of ['notes', 'tags'])
+    await regions.until(clients.A.run({ insert, documents: [{ _id: 0 }] }));
   await regions.run(3_000);
   let time;
   const run = async (region, command) => {
@@ -38,7 +39,8 @@ test('a region that has confirmed a write answers by itself, for every collectio
   const { insert, count } = await open();
   await insert('A', 'tags');
   await insert('A', 'notes', 3);
-  for (const collection of ['notes', 'tags']) expect(await count('C', collection)).toEqual({ n: 2, trips: 0 });
+  for (const collection of ['notes', 'tags'])
+    expect(await count('C', collection)).toEqual({ n: 2, trips: 0 });
 });
 
 test('a region that lacks a write answers after a round trip, and then by itself', async () => {
