@@ -40,6 +40,11 @@ const TRAITS = {
   /** Mixes a deleted container's session tokens into its successor's, unless a response has a `_self`. */
   filesTokensBySelf: [PYTHON],
 
+  // Retries
+
+  /** Leaves its region after a 503, and its change feed processor gives up its lease (brief-outages.ts). */
+  givesUpAtUnavailable: [DOTNET],
+
   // The change feed
 
   /** Parses an ETag as a 64-bit integer. */

@@ -25,6 +25,7 @@ import { checkEtagOwner } from './handlers/stale-readers.ts';
 import { checkRequestStrictly, noteStrictRefusal } from './handlers/strict-checks.ts';
 import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
+import { isBriefOutage, retriedAs } from './http/brief-outages.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
@@ -82,7 +83,8 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
 
   const fail = (request: HttpRequest, activityId: string, error: unknown): HttpResponse => {
     if (!(error instanceof DatabaseError)) onFault(error);
-    return failureResponse({ activityId, target: request.target }, redirecting(request, error));
+    const shown = isBriefOutage(request, error) ? retriedAs('RetryWith', error) : redirecting(request, error);
+    return failureResponse({ activityId, target: request.target }, shown);
   };
 
   const handler: HttpHandler = (request) => {

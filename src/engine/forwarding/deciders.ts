@@ -9,6 +9,7 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { numbersOf } from '../catalog/region-partitions.ts';
+import type { Outages } from './outages.ts';
 
 /** A request waits for a handover, or repeats a transaction, during this share of its timeout. */
 export const RETRY_SHARE = 0.8;
@@ -74,6 +75,7 @@ export function isRefusal(error: unknown, { kind }: Pick<Decider, 'kind'>): erro
 }
 
 interface Errand<A> {
+  readonly outages: Outages;
   /** When the request arrived, on the monotonic clock. */
   readonly sinceMs: number;
   /** Asked before each attempt. Its errors end the request. */
@@ -84,17 +86,22 @@ interface Errand<A> {
 /**
  * Repeats an attempt until the region that decides accepts it.
  * @throws DatabaseError `ServiceUnavailable` if none does in time. The request has then had no effect.
+ * The error has a `retryAfterMs` while the decider may soon be back.
  */
 export async function untilDecided<A>(
   { runtime, operationTimeoutMs }: { readonly runtime: Runtime; readonly operationTimeoutMs: number },
-  { sinceMs, find, attempt }: Errand<A>,
+  { outages, sinceMs, find, attempt }: Errand<A>,
 ): Promise<A> {
   let unreachedMs: number | undefined;
   for (; ; await sleep(runtime, RETRY_MS)) {
     const [decider, startMs] = [find(), runtime.monotonicMs()];
     let refusal: DatabaseError | undefined;
     try {
-      if (decider.awaited.length === 0) return await attempt(decider);
+      if (decider.awaited.length === 0) {
+        const answer = await attempt(decider);
+        outages.end(decider.region);
+        return answer;
+      }
     } catch (error) {
       if (!isRefusal(error, decider)) throw error;
       refusal = error;
@@ -102,8 +109,10 @@ export async function untilDecided<A>(
     unreachedMs = refusal?.code === 'RegionDown' ? (unreachedMs ?? startMs) : undefined;
     const endMs = Math.min(sinceMs + operationTimeoutMs * RETRY_SHARE, (unreachedMs ?? Infinity) + REACH_MS);
     // Another region's 403/3 would make the client avoid this one, for its other containers too.
-    if (runtime.monotonicMs() + 2 * RETRY_MS >= endMs)
-      throw new DatabaseError('ServiceUnavailable', refusal?.message ?? handoverMessage(decider));
+    if (runtime.monotonicMs() + 2 * RETRY_MS < endMs) continue;
+    const retryAfterMs = outages.note(decider.region, sinceMs);
+    const message = refusal?.message ?? handoverMessage(decider);
+    throw new DatabaseError('ServiceUnavailable', message, retryAfterMs === undefined ? {} : { retryAfterMs });
   }
 }
 

@@ -35,6 +35,7 @@ import {
   untilDecided,
 } from './deciders.ts';
 import { answerOf, type Forwarder } from './forwarder.ts';
+import { Outages } from './outages.ts';
 import type { PartitionHolds } from './partition-holds.ts';
 import { notApplied, type PositionOptions, reachPositions } from './positions.ts';
 import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './questions.ts';
@@ -120,10 +121,12 @@ export class ForwardedOperations {
   readonly #options: ForwardingOptions;
   readonly #contended = new ContendedItems();
   readonly #scheduler: CooperativeScheduler;
+  readonly #outages: Outages;
 
   constructor(options: ForwardingOptions) {
     this.#scheduler = new CooperativeScheduler(options.runtime);
     this.#options = options;
+    this.#outages = new Outages(options.runtime);
   }
 
   around(inner: Items, holds: PartitionHolds): Items {
@@ -202,7 +205,7 @@ export class ForwardedOperations {
       };
       const attempt = (to: Decider): Promise<A> =>
         to.region === region ? here(request, argument) : remote(request, argument, to, sinceMs);
-      return untilDecided(options, { sinceMs, find, attempt });
+      return untilDecided(options, { outages: this.#outages, sinceMs, find, attempt });
     };
     return (request, argument) => {
       const { state } = directory;

@@ -26,6 +26,7 @@ import { shardFor } from '../routing/shard-router.ts';
 import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } from './deciders.ts';
 import { answerOf } from './forwarder.ts';
 import type { LongRequests } from './long-requests.ts';
+import { Outages } from './outages.ts';
 import { notApplied } from './positions.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
@@ -86,6 +87,7 @@ export class RequestForwarder {
   readonly #timing: { readonly runtime: Runtime; readonly operationTimeoutMs: number };
   readonly #handlers: RequestHandlers;
   readonly #unserved: UnservedRequests | undefined;
+  readonly #outages: Outages;
   #waiting = 0;
 
   constructor({ runtime, engine, own, unserved }: RequestForwarderOptions) {
@@ -93,6 +95,7 @@ export class RequestForwarder {
     this.#engine = engine;
     this.#own = own;
     this.#unserved = unserved;
+    this.#outages = new Outages(runtime);
     this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
     this.longRequests = own.inbox.longRequests;
     this.#handlers = own.inbox.handlers;
@@ -155,7 +158,7 @@ export class RequestForwarder {
     try {
       for (;;) {
         sinceMs = this.#timing.runtime.monotonicMs();
-        const answer = await untilDecided(this.#timing, { sinceMs, find, attempt });
+        const answer = await untilDecided(this.#timing, { outages: this.#outages, sinceMs, find, attempt });
         if (answer !== HELD) return answer;
         await this.longRequests.awaitRelease(subject.path);
       }
@@ -172,6 +175,7 @@ export class RequestForwarder {
     const { revision } = this.#engine.account;
     const sinceMs = this.#timing.runtime.monotonicMs();
     return untilDecided(this.#timing, {
+      outages: this.#outages,
       sinceMs,
       find: () => ({ ...to, awaited: [] }),
       attempt: () =>

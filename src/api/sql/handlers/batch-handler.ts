@@ -11,6 +11,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
+import { isBriefOutage, retriedAs } from '../http/brief-outages.ts';
 import type { Exchange } from '../http/exchange.ts';
 import {
   addContext,
@@ -50,8 +51,15 @@ export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
     demandWriteRole(service.engine.account, service.engine.region);
     scope.isForwardable = true;
   }
-  const done = runInItsRegion(service, { scope, headers, operations });
-  return done.then((outcomes) => bulkResponse(exchange, operations, outcomes));
+  const done = runInItsRegion(service, { scope, headers, operations }).catch((error: unknown): Outcome[] => {
+    if (!isBriefOutage(request, error)) throw error;
+    return operations.map(() => ({ error, head: undefined }));
+  });
+  const shown = (one: Outcome): Outcome =>
+    one !== 'skipped' && 'error' in one && isBriefOutage(request, one.error)
+      ? { ...one, error: retriedAs('TooManyRequests', one.error) }
+      : one;
+  return done.then((outcomes) => bulkResponse(exchange, operations, outcomes.map(shown)));
 }
 
 /** @throws DatabaseError when the container or the range that the client has in its cache is gone. */

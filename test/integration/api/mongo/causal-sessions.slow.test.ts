@@ -17,7 +17,7 @@ async function open() {
   for (const insert of ['notes', 'tags'])
     await regions.until(clients.A.run({ insert, documents: [{ _id: 0 }] }));
   await regions.run(3_000);
-  let time;
+  let time: object | undefined;
   const run = async (region, command) => {
     const gossip = time && { $clusterTime: { clusterTime: time } };
     const reply = await regions.until(clients[region].run({ ...command, ...gossip }));
