@@ -30,6 +30,11 @@ export interface RequestContext {
   readonly awaitsMajority?: boolean | undefined;
   /** A region that takes no writes forwards this one, instead of refusing it. */
   readonly isForwardable?: boolean;
+  /**
+   * Equal for all copies of a NoSQL write that its client may send again, and for no other request. A copy
+   * that finds the write in its partition gets the first reply. Bulk requests have none.
+   */
+  readonly requestId?: string;
   /** How long to wait for `servedBy`, in place of the forwarder's default. */
   readonly forwardTimeoutMs?: number | undefined;
   /** When it differs from the container's rid the request is refused (400/1024). */

@@ -63,7 +63,7 @@ export {
 export { withoutOthers } from './codec/entry-filter.ts';
 export { epkOf, type ItemKey, idIn, itemKey } from './codec/item-key.ts';
 export type { JointPart, OtherPart, WriteStep } from './codec/joint-record.ts';
-export type { RetryKey } from './codec/retry-record.ts';
+export { type RetryKey, type RetryRecord, requestKey } from './codec/retry-record.ts';
 export { STORE_FORMAT, splitTextKey } from './codec/store-key.ts';
 export type {
   CommitDecision,

@@ -44,6 +44,8 @@ const TRAITS = {
 
   /** Leaves its region after a 503, and its change feed processor gives up its lease (brief-outages.ts). */
   givesUpAtUnavailable: [DOTNET],
+  /** Sends a write again after a lost reply, or to hedge it, always with the same activity id. */
+  repeatsWrites: [DOTNET],
 
   // The change feed
 

@@ -2,7 +2,7 @@ import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { assert, finish, finishInTurns, type Steps, WORK_PER_UNIT } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { ENTRY_BYTES_MAX } from '../../log/index.ts';
-import { itemKey, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
+import { itemKey, type StoredPut, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
 import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
@@ -32,6 +32,7 @@ import {
 import { type Decide, type ItemLocation, requireVisible } from './item-decision.ts';
 import { ConditionPostponed, type YieldingWrites } from './patch-condition.ts';
 import { LARGE_PATCHED_BYTES, type PatchedItem } from './patch-decision.ts';
+import { type FirstReply, firstReplies, recordOf } from './repeated-requests.ts';
 import { ResponseBudget } from './response-budget.ts';
 
 /** What a batch uses of `ItemOperations`. */
@@ -60,6 +61,8 @@ interface Attempt {
   readonly allEdits: BatchEdits;
   /** The total size of the items that patches have parsed and rewritten so far. */
   patchedBytes: number;
+  /** The last version that it has written. */
+  seen?: StoredPut | undefined;
   /** By id, the large items whose last write was a patch. */
   readonly patched: Map<string, PatchedItem>;
 }
@@ -67,6 +70,9 @@ interface Attempt {
 interface BatchContext {
   readonly handle: ContainerHandle;
   readonly head: (charge: number) => ResultHead;
+  readonly requestId: string | undefined;
+  /** The item that each operation has sent. */
+  readonly sent: readonly (Buffer | undefined)[];
   /**
    * Yields to other requests.
    * @throws DatabaseError if the deadline has passed or the partition has closed.
@@ -124,6 +130,8 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
   const requireOpen = () => containers.requireOpen(handle, record, partition);
   const context: BatchContext = {
     handle,
+    requestId: request.requestId,
+    sent: request.operations.map((one) => ('body' in one ? one.body : undefined)),
     head: (charge) => headOf(directory.state, handle, record, partition, charge),
     pause: () => turn(WORK_PER_UNIT).then(requireOpen),
   };
@@ -133,6 +141,8 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
     try {
       return await items.yieldingWrites.decide(() => {
         requireOpen();
+        const earlier = firstReplies(partition, context.requestId, context.sent);
+        if (earlier !== undefined) return earlier.then((replies) => repeated(context, replies));
         return decideBatch(partition.writes.begin(epk), prepared, context, atOnceBytes);
       });
     } catch (error) {
@@ -140,6 +150,11 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
       if (!isVoid || attempt === ATTEMPTS_MAX) throw error;
     }
   }
+}
+
+function repeated({ head }: BatchContext, replies: readonly FirstReply[]): BatchResult {
+  const results = replies.map(({ status, charge, etag, body }) => ({ status, charge, etag, body }));
+  return { ...head(totalCharge(results.map(({ charge }) => charge))), isCommitted: true, results };
 }
 
 /**
@@ -150,12 +165,12 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
 async function decideBatch(
   transaction: Transaction,
   prepared: readonly Prepared[],
-  { handle, head, pause }: BatchContext,
+  { handle, head, pause, requestId, sent }: BatchContext,
   atOnceBytes: number,
 ): Promise<BatchResult> {
   transaction.isExplicit = true;
   const done: Success[] = [];
-  const attempt = {
+  const attempt: Attempt = {
     handle,
     transaction,
     room: new ResponseBudget(),
@@ -186,6 +201,9 @@ async function decideBatch(
       return { ...head(refusalCharge(error)), isCommitted: false, results };
     }
   }
+  const { writeCount } = transaction;
+  if (requestId !== undefined)
+    transaction.retry = recordOf(requestId, { replies: done, sent, writeCount, seen: attempt.seen });
   if (hasWaited) await finishInTurns(transaction.lookAhead(), pause);
   try {
     const outcome = await transaction.commit({ hasWaited });
@@ -288,7 +306,9 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
   const edits = intent.kind === 'put' ? intent.edits : undefined;
   allEdits.add(operation.id, edits);
   if (edits !== undefined) attempt.patchedBytes += oldBytes;
-  const success = successOf(attempt.handle, decision, visible, transaction.write(key, intent));
+  const put = transaction.write(key, intent);
+  attempt.seen = put ?? attempt.seen;
+  const success = successOf(attempt.handle, decision, visible, put);
   return edits === undefined ? success : room.forPatch(success);
 }
 

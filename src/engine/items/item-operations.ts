@@ -11,7 +11,6 @@ import {
   epkOf,
   etagOf,
   type HeldItem,
-  type ItemKey,
   idIn,
   itemKey,
   type PartitionReader,
@@ -60,8 +59,8 @@ import { LOOKUP_CHARGE, readCharge, refusalCharge } from '../requests/charge.ts'
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { renameItem } from './item-batch.ts';
+import { commitOnce, type DecideIn, type Repeatable } from './item-commit.ts';
 import {
-  type Decide,
   decideCreate,
   decideDelete,
   decideReplace,
@@ -95,12 +94,6 @@ export interface ItemOperationsOptions extends SessionWaitOptions {
       }
     | undefined;
 }
-
-type DecideIn = (
-  visible: Parameters<Decide>[0],
-  partition: PartitionWriter,
-  key: ItemKey,
-) => ReturnType<Decide>;
 
 const NOT_THERE = 'Entity with the specified id does not exist in the system.';
 
@@ -240,7 +233,7 @@ export class ItemOperations {
     const id = idIn(place.key);
     if (idOf(item.members) !== id)
       return renameItem({ ...this.#options, items: this }, { ...target, id }, body);
-    return this.#commit(place, decideReplace(handle, item, target));
+    return this.#commit(place, decideReplace(handle, item, target), { requestId: target.requestId, body });
   }
 
   async patch(target: ItemTarget, body: Buffer): Promise<ItemResult> {
@@ -251,7 +244,7 @@ export class ItemOperations {
       place,
       patch: this.decidePatch(handle, patch, target),
       requestedAtMs: target.requestedAtMs,
-      commit: (decide) => this.#commit(place, decide),
+      commit: (decide) => this.#commit(place, decide, target),
     });
   }
 
@@ -266,7 +259,7 @@ export class ItemOperations {
   async delete(target: ItemTarget): Promise<ItemResult> {
     const { handle, record, key } = this.#locate(target);
     const place = await this.#openTarget(handle, record, key, target);
-    return this.#commit(place, decideDelete(target));
+    return this.#commit(place, decideDelete(target), target);
   }
 
   /** Deletes one item by its key, whatever its version; for deleting whole logical partitions. */
@@ -292,20 +285,25 @@ export class ItemOperations {
       const record = partitionFor(handle, epk);
       const opened = this.openForWrite(handle, record, itemKey(epk, idOf(item.members)), write);
       const decision = decide(handle, item);
-      if (opened instanceof Promise) return opened.then((place) => this.#commit(place, decision));
-      return this.#commit(opened, decision);
+      if (opened instanceof Promise) return opened.then((place) => this.#commit(place, decision, write));
+      return this.#commit(opened, decision, write);
     } catch (error) {
       return Promise.reject(error);
     }
   }
 
-  async #commit(place: ItemLocation, decide: DecideIn): Promise<ItemResult> {
+  async #commit(place: ItemLocation, decide: DecideIn, request?: Repeatable): Promise<ItemResult> {
     const { handle, record, partition } = place;
     let old: Parameters<DecideIn>[0];
     let facts: WriteFacts = {};
     let status: ItemResult['status'] = 200;
     try {
       this.#options.containers.requireOpen(handle, record, partition);
+      if (request?.requestId !== undefined) {
+        const { charge, ...reply } = await commitOnce(place, decide, request.requestId, request.body);
+        const head = headOf(this.#options.directory.state, handle, record, partition, charge);
+        return { status: reply.status, etag: reply.etag, body: reply.body, ...head };
+      }
       const outcome = await partition.write(place.key, (visible) => {
         old = visible;
         const decision = decide(visible, partition, place.key);
@@ -319,7 +317,7 @@ export class ItemOperations {
       return { status, etag: put && etagOf(put), body: put && asBuffer(put.body), ...head };
     } catch (error) {
       // The partition was split, and nothing was written.
-      if (isGone(error)) return this.#commit(await this.#follow(place), decide);
+      if (isGone(error)) return this.#commit(await this.#follow(place), decide, request);
       throw ResultError.withHead(
         error,
         headOf(this.#options.directory.state, handle, record, partition, refusalCharge(error)),

@@ -4,7 +4,6 @@
  */
 import type { Directory, ScriptRecord } from '../../account/index.ts';
 import { asBuffer, type Json, type JsonObject, stringifyJson } from '../../base/index.ts';
-import { unixMs } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   etagOf,
@@ -41,6 +40,8 @@ import type { ScriptExecution, ScriptResult } from '../engine.ts';
 import { requireVisible } from '../items/item-decision.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { isByRid } from '../items/item-rid.ts';
+import { type FirstReply, firstReplies } from '../items/repeated-requests.ts';
+import { renamedVersion, versionNameOf } from '../items/version-names.ts';
 import type {
   IndexingChoice,
   ItemResult,
@@ -48,6 +49,7 @@ import type {
   ItemWrite,
   Preconditions,
   RequestContext,
+  ResultHead,
   TriggerNames,
 } from '../messages.ts';
 import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';
@@ -70,8 +72,8 @@ export interface ScriptOperationsOptions extends ScriptTransactionOptions {
 /** The most attempts of a run that concurrent writes keep invalidating. */
 const ATTEMPTS_MAX = 10;
 
-/** Builds the result of a run after its commit, when the final etags are known. */
-type Finish<T> = (outcome: TransactionOutcome, transaction: ScriptTransaction) => T;
+/** Builds the reply of a run. Without the outcome of its commit, it has the etags that the script saw. */
+type Finish = (outcome?: TransactionOutcome) => Omit<FirstReply, 'charge'>;
 
 /** A run without its script's source and limits. `endMs` is the same for all runs of a request. */
 type ScriptCall = Omit<ScriptRun, 'source' | 'limits'> & { readonly endMs: number };
@@ -106,16 +108,14 @@ export class ScriptOperations {
     }
     const script = findScript(directory, handle.record, 'storedProcedure', execution.id);
     const scope = await this.#scope(handle, execution.partitionKey, execution);
-    return this.#transact(scope, execution, async (transaction, endMs) => {
+    const reply = await this.#transact(scope, execution, async (transaction, endMs) => {
       const { isLogging } = execution;
       const given = { kind: 'procedure', arguments: execution.arguments, isLogging } as const;
       const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
-      return (outcome) => ({
-        ...headOf(directory.state, scope.handle, scope.record, scope.partition, transaction.charge),
-        body: bodyText(JSON.stringify(body === undefined ? '' : body), transaction.renamed(outcome)),
-        log,
-      });
+      const text = JSON.stringify(body === undefined ? '' : body);
+      return (outcome) => ({ status: 200, body: bodyText(text, outcome ? transaction.renamed(outcome) : []), log });
     });
+    return { ...this.#head(scope, reply.charge), body: reply.body ?? Buffer.alloc(0), log: reply.log ?? '' };
   }
 
   /**
@@ -133,7 +133,7 @@ export class ScriptOperations {
     const { key, body } = contentOf(handle, triggered);
     const scope = await this.#scope(handle, key, request);
     const resolved = 'write' in triggered ? triggered : await this.#byId(scope, triggered);
-    return this.#transact(scope, request, async (transaction, endMs) => {
+    const reply = await this.#transact(scope, request, async (transaction, endMs) => {
       if (triggered.op !== 'delete')
         transaction.written.incoming = 'write' in triggered ? triggered.write.body : triggered.body;
       let requestBody = requestBodyOf(transaction, scope, resolved, body);
@@ -158,12 +158,15 @@ export class ScriptOperations {
         ownBody = (await this.#run(scope, script, transaction, given)).body ?? ownBody;
       }
       return (outcome) => {
-        const result = this.#itemResult(scope, done, outcome.puts.get(done.key), transaction);
+        // A post-trigger may have deleted the item that was just written.
+        const put = outcome ? outcome.puts.get(done.key) : transaction.get(done.key);
+        const result = { status: done.status, etag: put && etagOf(put), body: put && asBuffer(put.body) };
         if (ownBody === undefined || done.status === 204) return result;
         const text = stringifyJson(withDigits(ownBody, [result.body]));
-        return { ...result, body: bodyText(text, transaction.renamed(outcome)) };
+        return { ...result, body: bodyText(text, outcome ? transaction.renamed(outcome) : []) };
       };
     });
+    return { ...this.#head(scope, reply.charge), status: reply.status, etag: reply.etag, body: reply.body };
   }
 
   /** The write with its target's rid resolved to an id. */
@@ -174,54 +177,50 @@ export class ScriptOperations {
     return { ...write, target: { ...target, id: idIn(key) } };
   }
 
-  #itemResult(
-    { handle, record, partition }: ScriptScope,
-    { status }: Performed,
-    put: StoredPut | undefined,
-    transaction: ScriptTransaction,
-  ): ItemResult {
-    const head = headOf(this.#options.directory.state, handle, record, partition, transaction.charge);
-    // A post-trigger may have deleted the item that was just written.
-    const body = put && asBuffer(put.body);
-    return { ...head, status, etag: put && etagOf(put), body };
+  #head({ handle, record, partition }: ScriptScope, charge: number): ResultHead {
+    return headOf(this.#options.directory.state, handle, record, partition, charge);
   }
 
   /** Runs `work` in a transaction and commits it. Retries if concurrent writes have invalidated it. */
-  async #transact<T>(
+  async #transact(
     scope: ScriptScope,
-    { requestedAtMs }: RequestContext,
-    work: (transaction: ScriptTransaction, endMs: number) => Promise<Finish<T>>,
-  ): Promise<T> {
-    const { runtime, directory, containers, operationTimeoutMs } = this.#options;
+    { requestedAtMs, requestId }: RequestContext,
+    work: (transaction: ScriptTransaction, endMs: number) => Promise<Finish>,
+  ): Promise<FirstReply> {
+    const { runtime, containers, operationTimeoutMs } = this.#options;
     const startMs = runtime.monotonicMs();
     const latestMs = (requestedAtMs ?? startMs) + scriptsEndAfterMs(operationTimeoutMs);
     const endMs = Math.min(startMs + SCRIPT_LIMITS.timeMs, latestMs);
+    const hasRunTwice = () => requestId !== undefined && scope.partition.retries.findRequest(requestId) !== undefined;
     for (let attempt = 1; ; attempt++) {
       containers.requireOpen(scope.handle, scope.record, scope.partition);
+      const earlier = firstReplies(scope.partition, requestId);
+      if (earlier !== undefined) return (await earlier)[0] as FirstReply;
       const transaction = new ScriptTransaction(this.#options, scope);
       const leftMs = endMs - runtime.monotonicMs();
       let isOutdated = false;
       try {
-        let finish: Finish<T>;
+        let finish: Finish;
         try {
           finish = await work(transaction, endMs);
           if (scope.partition.applied.isUnfinished) await scope.partition.applied.unfinished;
           // Do not commit late: the client may have seen a timeout, and made a newer write that this would
           // overwrite.
           if (runtime.monotonicMs() >= endMs) throw outOfTime();
+          // Another copy of the request may have written other items, which would not invalidate this run.
+          if (hasRunTwice()) throw new DatabaseError('RetryWith', 'The request has run already.');
+          if (requestId !== undefined) transaction.record(requestId, { charge: transaction.charge, ...finish() });
         } catch (error) {
           isOutdated = transaction.isOutdated;
           const hadMs = leftMs - transaction.waits.ms;
           await transaction.rollBack();
           throw fairlyBlamed(error, { hadMs, operationTimeoutMs });
         }
-        return finish(await transaction.commit(), transaction);
+        return { ...finish(await transaction.commit()), charge: transaction.charge };
       } catch (error) {
         const isVoid = isOutdated || (error instanceof DatabaseError && error.code === 'RetryWith');
         if (isVoid && attempt < ATTEMPTS_MAX && runtime.monotonicMs() < endMs) continue;
-        const { handle, record, partition } = scope;
-        const charge = transaction.charge;
-        throw ResultError.withHead(error, headOf(directory.state, handle, record, partition, charge));
+        throw ResultError.withHead(error, this.#head(scope, transaction.charge));
       }
     }
   }
@@ -389,21 +388,9 @@ function writeOptions({ ifMatch, ifNoneMatch, indexing }: Preconditions & Indexi
   };
 }
 
-/**
- * A script's response, with the final etags. If other writes were logged while the script ran, the items that
- * it wrote have other etags and times than it saw. An etag is distinctive enough to be replaced in the text,
- * together with the `_ts` that follows it.
- */
+/** A script's response with the final etags, which differ if other writes were logged while it ran. */
 function bodyText(json: string, renamed: readonly [StoredPut, StoredPut][]): Buffer {
-  const etagIn = (one: StoredPut) => JSON.stringify(etagOf(one)).slice(1, -1);
-  const tailOf = (one: StoredPut) => {
-    const ts = Math.floor(unixMs(one.time) / 1000);
-    return `${etagIn(one)}","_attachments":"attachments/","_ts":${ts}`;
-  };
   let text = json;
-  for (const [seen, put] of renamed) {
-    text = text.replaceAll(tailOf(seen), tailOf(put));
-    text = text.replaceAll(etagIn(seen), etagIn(put));
-  }
+  for (const [seen, put] of renamed) text = renamedVersion(text, versionNameOf(seen), versionNameOf(put));
   return Buffer.from(text);
 }

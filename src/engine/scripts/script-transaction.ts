@@ -35,6 +35,7 @@ import {
 } from '../items/item-decision.ts';
 import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
 import { PatchDecision } from '../items/patch-decision.ts';
+import { type FirstReply, recordOf } from '../items/repeated-requests.ts';
 import { writeCharge } from '../items/write-charge.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge, roundCharge } from '../requests/charge.ts';
@@ -157,6 +158,13 @@ export class ScriptTransaction {
   /** See Transaction. */
   get isOutdated(): boolean {
     return this.#transaction.isOutdated;
+  }
+
+  /** Makes the commit log the reply for a request that may be sent again. */
+  record(requestId: string, reply: FirstReply): void {
+    const { writeCount } = this.#transaction;
+    const [seen] = this.#seen.values();
+    this.#transaction.retry = recordOf(requestId, { replies: [reply], writeCount, seen });
   }
 
   commit(): Promise<TransactionOutcome> {

@@ -12,6 +12,18 @@ export interface RetryKey {
   readonly owesWitnesses?: true | undefined;
 }
 
+/** Begins the session of a request that has none. No session of MongoDB begins so. */
+const REQUEST = '\u0002';
+
+/** The key of a NoSQL request, which is a session of one command. */
+export function requestKey(id: string): RetryKey {
+  return { session: REQUEST + id, sequence: 0, statement: 0 };
+}
+
+export function isRequestSession(session: string): boolean {
+  return session.startsWith(REQUEST);
+}
+
 /** Part of a write's log entry, so it is durable and replicated exactly when the write is. */
 export interface RetryRecord extends RetryKey {
   /** How many writes of items the statement made. */

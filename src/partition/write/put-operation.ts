@@ -50,7 +50,7 @@ import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { RetryRecord } from '../codec/retry-record.ts';
+import { isRequestSession, type RetryRecord } from '../codec/retry-record.ts';
 import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ItemDraft } from './item-draft.ts';
@@ -303,7 +303,8 @@ export function loggedRetry(
   changes: readonly Change[],
   items: Pick<Items, 'replay' | 'lookup'>,
 ): RetryRecord | undefined {
-  if (retry === undefined || !items.replay.correctsRaces()) return retry;
+  // Of a NoSQL request that ran in two regions, only a single patch is undone, and that needs no tracking.
+  if (retry === undefined || isRequestSession(retry.session) || !items.replay.correctsRaces()) return retry;
   const created: number[] = [];
   for (const { itemKey, operation } of changes) {
     if (operation.kind === 'put' && operation.incarnation !== candidateOf(items.lookup(itemKey))?.incarnation)

@@ -19,12 +19,14 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { type Attempt, type Fence, isElsewhere, isFenced, type Repeat } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
-import { isWitness, type RetryKey, type RetryRecord, readWitness } from '../codec/retry-record.ts';
+import { isRequestSession, isWitness, type RetryKey, type RetryRecord, readWitness, requestKey } from '../codec/retry-record.ts';
 import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
 import { OpenRepeats, presumedRepeat, REPEATS } from './open-repeats.ts';
 
 /** The minimum time for which a session's records are kept after its last write. */
 const RETENTION_MS = 30 * 60_000;
+/** The same for a NoSQL request. Each has an entry of its own, and its client gives up sooner. */
+const REQUEST_RETENTION_MS = 5 * 60_000;
 /** The same for writes that another region lacks. */
 const UNSTABLE_RETENTION_MS = 7 * 86_400_000;
 const SWEEP_INTERVAL_MS = 5 * 60_000;
@@ -93,6 +95,12 @@ export class RetryTable {
   find(key: RetryKey): EarlierOutcome | undefined {
     const own = this.#findIn(key);
     return own !== undefined || key.statement < PAGE_STATEMENTS ? own : this.#findIn(inPage(key));
+  }
+
+  /** Like `find`, for a NoSQL request. */
+  findRequest(id: string): Pick<Executed, 'result' | 'dot' | 'time'> | undefined {
+    const executed = this.#at(requestKey(id));
+    return executed && !isFenced(this.#fences(), executed.itemKey, executed.dot) ? executed : undefined;
   }
 
   #findIn({ session: id, sequence, statement }: RetryKey): EarlierOutcome | undefined {
@@ -262,7 +270,9 @@ export class RetryTable {
   flushed(changes: RetryChanges): void {
     for (const id of changes.keys()) {
       const session = this.#sessions.get(id);
-      if (session !== undefined && !this.#dirty.has(id)) session.executed = undefined;
+      if (session === undefined || this.#dirty.has(id)) continue;
+      if (isRequestSession(id)) this.#sessions.delete(id);
+      else session.executed = undefined;
     }
   }
 
@@ -276,7 +286,8 @@ export class RetryTable {
       for await (const records of scanBatches(snapshot, range)) {
         for (const [key, bytes] of records) {
           const ageMs = nowMs - unixMs(new ByteReader(bytes).f64());
-          if (ageMs <= RETENTION_MS && !keyText(key).startsWith(TRAIL)) continue;
+          const id = keyText(key);
+          if (ageMs <= (isRequestSession(id) ? REQUEST_RETENTION_MS : RETENTION_MS) && !id.startsWith(TRAIL)) continue;
           if (ageMs > UNSTABLE_RETENTION_MS || !this.#mayRepeatAny(bytes)) batch.set(key, undefined);
         }
       }

@@ -347,6 +347,11 @@ export class Transaction {
     assert(!this.#isOver, 'a transaction ends once');
     this.#isOver = true;
     this.#watch?.end();
+    return this.writeCount;
+  }
+
+  /** The number of items that it has written. */
+  get writeCount(): number {
     let count = 0;
     for (const touched of this.#touched.values()) if (hasDraft(touched)) count++;
     return count;

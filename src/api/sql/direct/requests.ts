@@ -1,6 +1,6 @@
 /** Translates the head of a request frame into the HTTP request that a client in gateway mode would send. */
 import { REPLICA_HEADER, replicaOf } from '../http/replica-path.ts';
-import { FrameError, TokenReader, TYPE } from './frames.ts';
+import { ACTIVITY_ID_AT, FrameError, PREFIX_BYTES, TokenReader, TYPE } from './frames.ts';
 import { REFUSED_TOKENS } from './unused-tokens.ts';
 
 export interface DirectRequest {
@@ -191,6 +191,7 @@ export function readRequest(head: Buffer, client: ClientFacts): DirectRequest {
   }
   const { method, isOnFeed } = operation;
   if (operation.headers !== undefined) Object.assign(headers, operation.headers);
+  if (method !== 'GET') headers['x-ms-activity-id'] = head.toString('hex', ACTIVITY_ID_AT, PREFIX_BYTES);
   if (match !== undefined) headers[method === 'GET' ? 'if-none-match' : 'if-match'] = match;
   const encoding = fields.keyType === BINARY_KEYS ? 'hex' : 'latin1';
   if (start !== undefined) headers['x-ms-start-epk'] = start.toString(encoding);

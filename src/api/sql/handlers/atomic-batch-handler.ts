@@ -7,6 +7,7 @@ import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.t
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
+import { addRequestId } from '../http/request-id.ts';
 import { dataHeaders } from '../http/response.ts';
 
 /** The limit on the request's body. */
@@ -43,6 +44,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
     operations: operations.map((operation) => engineOperation(operation, hasOneEtag)),
   };
   addContext(request, batch);
+  addRequestId(exchange, batch);
   const answer = await service.engine.items.batch(batch);
   exchange.failedStatuses = failedStatusesOf(answer.results);
   const body = resultsBody(request, operations, answer.results);

@@ -17,6 +17,7 @@ import {
   type Mutable,
   partitionKeyOf,
 } from '../http/request-headers.ts';
+import { addRequestId, isIdempotent } from '../http/request-id.ts';
 import { feedResponse, itemResponse } from '../http/response.ts';
 import { handleBatch, isBatch } from './batch-handler.ts';
 import { handleChangeFeed } from './change-feed-handler.ts';
@@ -46,17 +47,20 @@ export function handleItem(exchange: Exchange): Reply {
     }
     case 'PUT':
       addTriggers(request, target);
+      if (!isIdempotent(target)) addRequestId(exchange, target);
       return items
         .replace(target, request.body)
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
     case 'PATCH':
       refuseTriggers(request);
       if (isEmptyPatch(request.body)) return unmodified(exchange, target);
+      addRequestId(exchange, target);
       return items
         .patch(target, request.body)
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
     case 'DELETE':
       addTriggers(request, target);
+      addRequestId(exchange, target);
       return items.delete(target).then((answer) => itemResponse(exchange, answer));
     default:
       throw methodNotAllowed(request);
@@ -99,7 +103,9 @@ function writeItem(exchange: Exchange): Reply {
   addPreconditions(request, write);
   addIndexing(request, write);
   addTriggers(request, write);
-  const done = isSet(request, 'x-ms-documentdb-is-upsert') ? items.upsert(write) : items.create(write);
+  const isUpsert = isSet(request, 'x-ms-documentdb-is-upsert');
+  if (!isUpsert || !isIdempotent(write)) addRequestId(exchange, write);
+  const done = isUpsert ? items.upsert(write) : items.create(write);
   return done.then((answer) => itemResponse(exchange, answer, isMinimal(request)));
 }
 

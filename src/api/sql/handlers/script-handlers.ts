@@ -16,6 +16,7 @@ import {
   objectBody,
   partitionKeyOf,
 } from '../http/request-headers.ts';
+import { addRequestId } from '../http/request-id.ts';
 import { dataHeaders, emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { metadataFeed } from './metadata-feed.ts';
@@ -107,6 +108,7 @@ function execute(exchange: Exchange): Reply {
     isLogging: isSet(request, 'x-ms-documentdb-script-enable-logging'),
   };
   addContext(request, execution);
+  addRequestId(exchange, execution);
   return service.engine.scripts.execute(execution).then((answer) => {
     const headers = dataHeaders(exchange, answer);
     if (execution.isLogging) {
