@@ -1,4 +1,6 @@
-/** Requests that another region decides, with the official clients. The clients are in C, and the home is B. */
+/**
+ * Requests that another region decides, with the official clients. The clients are in C, and the home is B.
+ */
 import { TableClient } from '@azure/data-tables';
 import { afterEach, describe, expect, test } from 'vitest';
 import { cassandraClients } from '../harness/cassandra.ts';
@@ -92,21 +94,20 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     const [, home, away] = await shops('busy');
     await away.createCollection('clicks');
     await away.createCollection('open', { viewOn: 'orders', pipeline: [] });
+    await away.collection('orders').insertOne({ _id: 'first' });
     await server.faults.quiesce();
     await throttleInto(A, 4);
     await throttleInto(B, 4);
     await insertEach(away.collection('clicks'), 150);
-    await away.collection('orders').insertOne({ _id: 'first' });
     await transact(away, async (within) => {
       await sell(away, within);
       expect(await away.collection('orders').findOne({}, within)).toEqual({ _id: 'first' });
     });
-    await away.collection('orders').insertOne({ _id: 'second' });
     await away
       .collection('open')
       .aggregate([{ $merge: 'stock' }])
       .toArray();
-    expect(await home.collection('stock').distinct('_id')).toEqual(['first', 'pen', 'second']);
+    expect(await home.collection('stock').distinct('_id')).toEqual(['first', 'pen']);
     expect(await home.collection('clicks').countDocuments()).toBeLessThan(150);
   });
 

@@ -352,7 +352,8 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
     });
 
     test('a home moves, ends and begins under the load of five APIs, without an error or a lost write', async () => {
-      // The balancer would move the busy collection, and a transaction may fail when its range changes shards.
+      // The balancer would move the busy collection, and a transaction may fail when its range changes
+      // shards.
       await manage(server, 'account', { balancing: false }, 'PATCH');
       const items = await containers({ n: 0 });
       const documents = await collections(

@@ -1,6 +1,7 @@
 /**
- * A planned change pauses a region's writes until another region has them. The *rehearsal* first waits for the
- * same while writes go on, so a region that is down, cut off or far behind causes a refusal, and no pause.
+ * A planned change pauses a region's writes until another region has them. The *rehearsal* first waits for
+ * the same while writes go on, so a region that is down, cut off or far behind causes a refusal, and no
+ * pause.
  */
 import type { AccountState, RegionRecord } from '../account/index.ts';
 import type { RegionStatus } from '../api/management/index.ts';

@@ -55,8 +55,8 @@ export interface BeginRequest extends OpenTransactionRequest {
    */
   readonly holdMs?: number;
   /**
-   * Moves the snapshot of a transaction that has begun to the present. That fails with `PreconditionFailed` if
-   * a partition that the transaction has used has changed.
+   * Moves the snapshot of a transaction that has begun to the present. That fails with `PreconditionFailed`
+   * if a partition that the transaction has used has changed.
    */
   readonly advances?: true;
   /** Addresses the shard of this key. */

@@ -183,3 +183,10 @@ test('a client that keeps refusing the certificate after the handshake causes on
   expect(await leaveThrice(undefined, 'GET / HTTP/1.0\r\n\r\n')).toBe(0);
   expect([await leaveThrice(), await leaveThrice()]).toEqual([1, 1]);
 });
+
+test('a frame that is sent again gets its first reply, and one with another activity id does not', async () => {
+  const { line, open } = await start();
+  const first = await line.send(CREATE);
+  expect(await open().send(CREATE)).toMatchObject({ status: 201, etag: first.etag, body: first.body });
+  expect((await line.send(Buffer.from(CREATE).fill(1, 8, 24))).status).toBe(409);
+});

@@ -104,8 +104,8 @@ export class SnapshotShards {
   }
 
   /**
-   * Moves the snapshot to the present in those of the shards that have opened it. They then no longer show the
-   * same moment as the others. @throws DatabaseError as for `BeginRequest.advances`
+   * Moves the snapshot to the present in those of the shards that have opened it. They then no longer show
+   * the same moment as the others. @throws DatabaseError as for `BeginRequest.advances`
    */
   async advance(shards: ReadonlyMap<number, Anchor>): Promise<void> {
     for (const [shard, anchor] of shards) {

@@ -112,7 +112,11 @@ export async function untilDecided<A>(
     if (runtime.monotonicMs() + 2 * RETRY_MS < endMs) continue;
     const retryAfterMs = outages.note(decider.region, sinceMs);
     const message = refusal?.message ?? handoverMessage(decider);
-    throw new DatabaseError('ServiceUnavailable', message, retryAfterMs === undefined ? {} : { retryAfterMs });
+    throw new DatabaseError(
+      'ServiceUnavailable',
+      message,
+      retryAfterMs === undefined ? {} : { retryAfterMs },
+    );
   }
 }
 

@@ -2,8 +2,8 @@
  * Calls between the regions of an account. A read that its own region cannot serve yet, for example because
  * its session token is ahead, goes to a region that can. A write goes to the region that decides it.
  * Reads and writes each have one channel to a region, opened on first use: the timeout of a read closes its
- * channel, which would leave the outcome of every write on it unknown. Both take a detour while the direct way
- * is cut (decider-routes.ts).
+ * channel, which would leave the outcome of every write on it unknown. Both take a detour while the direct
+ * way is cut (decider-routes.ts).
  */
 
 import { DatabaseError } from '../../errors/index.ts';

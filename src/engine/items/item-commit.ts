@@ -5,7 +5,11 @@ import { successOf } from './batch-operation.ts';
 import type { Decide, ItemDecision, ItemLocation } from './item-decision.ts';
 import { type FirstReply, firstReplies, recordOf } from './repeated-requests.ts';
 
-export type DecideIn = (visible: Parameters<Decide>[0], partition: PartitionWriter, key: ItemKey) => ItemDecision;
+export type DecideIn = (
+  visible: Parameters<Decide>[0],
+  partition: PartitionWriter,
+  key: ItemKey,
+) => ItemDecision;
 
 /** A write that its client may send again, and the item that it has sent. */
 export interface Repeatable {

@@ -22,11 +22,16 @@ interface Execution {
   readonly replies: readonly FirstReply[];
   readonly sent?: Sent;
   readonly writeCount: number;
-  /** Any version that it has written. Its etag is final only if no other write is logged before the commit. */
+  /**
+   * Any version that it has written. Its etag is final only if no other write is logged before the commit.
+   */
   readonly seen: StoredPut | undefined;
 }
 
-export function recordOf(requestId: string, { replies, sent = [], writeCount, seen }: Execution): RetryRecord {
+export function recordOf(
+  requestId: string,
+  { replies, sent = [], writeCount, seen }: Execution,
+): RetryRecord {
   const { etag = '', ts = 0 } = seen === undefined ? {} : versionNameOf(seen);
   const writer = new ByteWriter(128).string(etag).uint(ts);
   for (const [at, { status, charge, etag: own = '', body, log = '' }] of replies.entries()) {

@@ -1,4 +1,6 @@
-/** A transaction that waits before its commit sees its own writes under other etags and times than they get. */
+/**
+ * A transaction that waits before its commit sees its own writes under other etags and times than they get.
+ */
 import { type Dot, type HybridTime, unixMs } from '../../causality/index.ts';
 import { formatEtag } from '../../resource/index.ts';
 

@@ -113,7 +113,11 @@ export class ScriptOperations {
       const given = { kind: 'procedure', arguments: execution.arguments, isLogging } as const;
       const { body, log } = await this.#run(scope, script, transaction, { ...given, endMs });
       const text = JSON.stringify(body === undefined ? '' : body);
-      return (outcome) => ({ status: 200, body: bodyText(text, outcome ? transaction.renamed(outcome) : []), log });
+      return (outcome) => ({
+        status: 200,
+        body: bodyText(text, outcome ? transaction.renamed(outcome) : []),
+        log,
+      });
     });
     return { ...this.#head(scope, reply.charge), body: reply.body ?? Buffer.alloc(0), log: reply.log ?? '' };
   }
@@ -191,7 +195,8 @@ export class ScriptOperations {
     const startMs = runtime.monotonicMs();
     const latestMs = (requestedAtMs ?? startMs) + scriptsEndAfterMs(operationTimeoutMs);
     const endMs = Math.min(startMs + SCRIPT_LIMITS.timeMs, latestMs);
-    const hasRunTwice = () => requestId !== undefined && scope.partition.retries.findRequest(requestId) !== undefined;
+    const hasRunTwice = () =>
+      requestId !== undefined && scope.partition.retries.findRequest(requestId) !== undefined;
     for (let attempt = 1; ; attempt++) {
       containers.requireOpen(scope.handle, scope.record, scope.partition);
       const earlier = firstReplies(scope.partition, requestId);
@@ -209,7 +214,8 @@ export class ScriptOperations {
           if (runtime.monotonicMs() >= endMs) throw outOfTime();
           // Another copy of the request may have written other items, which would not invalidate this run.
           if (hasRunTwice()) throw new DatabaseError('RetryWith', 'The request has run already.');
-          if (requestId !== undefined) transaction.record(requestId, { charge: transaction.charge, ...finish() });
+          if (requestId !== undefined)
+            transaction.record(requestId, { charge: transaction.charge, ...finish() });
         } catch (error) {
           isOutdated = transaction.isOutdated;
           const hadMs = leftMs - transaction.waits.ms;

@@ -19,7 +19,14 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { type Attempt, type Fence, isElsewhere, isFenced, type Repeat } from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
-import { isRequestSession, isWitness, type RetryKey, type RetryRecord, readWitness, requestKey } from '../codec/retry-record.ts';
+import {
+  isRequestSession,
+  isWitness,
+  type RetryKey,
+  type RetryRecord,
+  readWitness,
+  requestKey,
+} from '../codec/retry-record.ts';
 import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
 import { OpenRepeats, presumedRepeat, REPEATS } from './open-repeats.ts';
 
@@ -287,7 +294,8 @@ export class RetryTable {
         for (const [key, bytes] of records) {
           const ageMs = nowMs - unixMs(new ByteReader(bytes).f64());
           const id = keyText(key);
-          if (ageMs <= (isRequestSession(id) ? REQUEST_RETENTION_MS : RETENTION_MS) && !id.startsWith(TRAIL)) continue;
+          if (ageMs <= (isRequestSession(id) ? REQUEST_RETENTION_MS : RETENTION_MS) && !id.startsWith(TRAIL))
+            continue;
           if (ageMs > UNSTABLE_RETENTION_MS || !this.#mayRepeatAny(bytes)) batch.set(key, undefined);
         }
       }

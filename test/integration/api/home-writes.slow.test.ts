@@ -373,6 +373,30 @@ describe('a collection with a home of its own', () => {
     expect(found.cursor.firstBatch).toEqual([{ _id: 3 }]);
   });
 
+  test('gets by $merge through a view and a join what the client has just written', async () => {
+    const { regions, c } = await homed();
+    await regions.until(c.run({ create: 'joined', viewOn: 'c', pipeline: [{ $unionWith: 'source' }] }));
+    for (const other of ['A', 'B']) regions.network.setLink('C', other, { ...LINK, delayMs: 800 });
+    await regions.until(c.run({ insert: 'source', documents: [{ _id: 3 }] }));
+    await regions.until(c.run({ aggregate: 'joined', pipeline: [{ $merge: 'c' }], cursor: {} }));
+    expect(await regions.until(c.find('c'))).toHaveLength(3);
+  });
+
+  test('never shows a transaction two moments, and lets its next attempt wait before it begins', async () => {
+    const { regions, a, c } = await homed();
+    regions.network.setLink('C', 'B', { ...LINK, delayMs: 800 });
+    const attempt = async (txnNumber) => {
+      await regions.until(c.run({ insert: 'source', documents: [{}] }));
+      await regions.run(2 * DELAY_MS);
+      const within = inTransaction('s', txnNumber);
+      await regions.until(a.run({ find: 'c', ...within, startTransaction: true }));
+      await regions.until(a.run(UPDATE));
+      return (await regions.until(a.run({ find: 'source', ...within }))).cursor.firstBatch;
+    };
+    await expect(attempt(1)).rejects.toMatchObject({ errorLabels: ['TransientTransactionError'] });
+    expect(await attempt(2)).toHaveLength(3);
+  });
+
   test('commits transactions while the home of another collection is cut off', async () => {
     const { regions, setHome, a } = await homed();
     await setHome('source', 'C');

@@ -259,7 +259,10 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   return onceReplicated(operation, concern, written);
 }
 
-/** The region and time of a causally consistent read, unless this region is known to have its session's writes. */
+/**
+ * The region and time of a causally consistent read, unless this region is known to have its session's
+ * writes.
+ */
 function awaitedWatermarkOf(operation: Operation): { region: RegionRecord; time: HybridTime } | undefined {
   const { body, services } = operation;
   const concern = body.get('readConcern');

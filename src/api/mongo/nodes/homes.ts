@@ -172,7 +172,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
   const sending = forwarder.send<Answer>('mongo', subject, messageOf(request), {
     timeoutMs,
-    // A pipeline or transaction must find what its client has just written. Later statements may read anything.
+    // A pipeline or transaction must find what its client has just written. Later statements may read
+    // anything.
     after: [...read, ...(advice?.awaited ?? [])].map((one) => ({ path: one })),
     ...(isStart && { expected: services.catalog.list().map((one) => ({ path: one.path })) }),
     onSend(to) {

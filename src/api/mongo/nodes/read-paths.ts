@@ -1,9 +1,9 @@
 import type { ContainerPath } from '../../../engine/index.ts';
 import type { Doc } from '../bson/index.ts';
+import type { Catalog } from '../catalog/catalog.ts';
+import { containerIdOf } from '../catalog/namespace.ts';
+import { namedPath, writtenPath } from '../catalog/written-path.ts';
 import { sourcesOf } from '../views/resolve-view.ts';
-import type { Catalog } from './catalog.ts';
-import { containerIdOf } from './namespace.ts';
-import { namedPath, writtenPath } from './written-path.ts';
 
 /** The existing collections that a command may read, also through joins and views. */
 export function readPaths(catalog: Catalog, command: Doc): ContainerPath[] {

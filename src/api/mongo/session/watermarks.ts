@@ -1,8 +1,8 @@
 /**
  * Lets a causally consistent session read in any region that has its writes.
  *
- * A session's timestamp names a region and a time (cluster-time.ts), and no partition. So after its replies, a
- * region sends the others a *watermark*: a time, and the positions of all collections. A region that has
+ * A session's timestamp names a region and a time (cluster-time.ts), and no partition. So after its replies,
+ * a region sends the others a *watermark*: a time, and the positions of all collections. A region that has
  * reached those positions has everything that a session can have written or seen until that time. It then
  * serves such a session by itself, also when the session's region is down.
  */
@@ -38,7 +38,8 @@ const INTERVAL_MS = 100;
 const RETRY_MS = 1_000;
 const UNANSWERED_MAX = 16;
 /** How long a read waits for a watermark after the other region has sent it. */
-const ARRIVAL = { pollMs: 2, timeoutMs: 50 };
+const ARRIVAL_MS = 50;
+const POLL_MS = 2;
 
 const nameOf = ({ containerRid, rangeId }: Position): string => containerRid + rangeId;
 
@@ -92,10 +93,19 @@ export class Watermarks {
 
   /** Asks the region for a watermark, which takes one round trip. Gives up if replication lags. */
   async request(region: RegionRecord, time: HybridTime): Promise<void> {
-    const { forwarder, runtime } = this.#options;
+    const { forwarder, runtime, onFault } = this.#options;
     const message: WatermarkMessage = { kind: 'wanted', origin: this.#origin, time };
-    if (this.#isOn && (await forwarder?.tell(region.name, 'mongo', message, [])))
-      await waitUntil(runtime, () => this.hasReached(region, time), ARRIVAL);
+    if (!this.#isOn || forwarder === undefined) return;
+    // A watermark that is already on its way comes before the answer.
+    let endMs = Infinity;
+    void forwarder
+      .tell(region.name, 'mongo', message, [])
+      .catch(onFault)
+      .then((isSent) => {
+        endMs = runtime.monotonicMs() + (isSent ? ARRIVAL_MS : 0);
+      });
+    const isOver = (): boolean => this.hasReached(region, time) || runtime.monotonicMs() >= endMs;
+    await waitUntil(runtime, isOver, { pollMs: POLL_MS });
   }
 
   /** Answers another region. It has waited for the positions of a watermark already. */

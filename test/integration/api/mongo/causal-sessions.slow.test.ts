@@ -13,7 +13,9 @@ async function open() {
     expect(regions.failures).toEqual([]);
   });
   const clients = {};
-  for (const name of regions.names) clients[name] = await regions.until(connectMongo(endpoint(name)));
+  const connect = async (name) =>
+    Object.assign(clients, { [name]: await regions.until(connectMongo(endpoint(name))) });
+  for (const name of regions.names) await connect(name);
   for (const insert of ['notes', 'tags'])
     await regions.until(clients.A.run({ insert, documents: [{ _id: 0 }] }));
   await regions.run(3_000);
@@ -32,7 +34,7 @@ async function open() {
     const { n } = await run(region, { count: collection, readConcern: { afterClusterTime: time } });
     return { n, trips: Math.floor((regions.machine(region).monotonicMs() - startMs) / DELAY_MS / 2) };
   };
-  return { regions, crash, clients, insert, count };
+  return { regions, crash, connect, clients, insert, count };
 }
 
 test('a region that has confirmed a write answers by itself, for every collection', async () => {
@@ -43,10 +45,20 @@ test('a region that has confirmed a write answers by itself, for every collectio
     expect(await count('C', collection)).toEqual({ n: 2, trips: 0 });
 });
 
-test('a region that lacks a write answers after a round trip, and then by itself', async () => {
+test('a region that lacks a write answers as soon as that has arrived', async () => {
   const { insert, count } = await open();
   await insert('A', 'notes');
-  expect(await count('C', 'notes')).toEqual({ n: 2, trips: 1 });
+  expect(await count('C', 'notes')).toEqual({ n: 2, trips: 0 });
+});
+
+test('a region that has restarted asks for a watermark once', async () => {
+  const { regions, crash, connect, insert, count } = await open();
+  await insert('A', 'notes', 3);
+  crash('C');
+  await regions.start('C');
+  await connect('C');
+  await regions.run(5_000);
+  expect((await count('C', 'notes')).trips).toBeGreaterThan(0);
   expect(await count('C', 'notes')).toEqual({ n: 2, trips: 0 });
 });
 

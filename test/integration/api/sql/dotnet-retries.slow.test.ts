@@ -18,7 +18,8 @@ async function open(home?) {
   const clients = new Map();
   regions.onOpen = ({ name }) => clients.set(name, sqlClient(regions, { region: name }));
   for (const name of regions.names) regions.onOpen(regions.region(name));
-  const begin = (region, line, body, headers = {}) => clients.get(region).send(line, body, { ...DOTNET, ...headers });
+  const begin = (region, line, body, headers = {}) =>
+    clients.get(region).send(line, body, { ...DOTNET, ...headers });
   const send = (...request) => regions.until(begin(...request));
   await send('A', `POST ${DOCS}`, { id: 'a', pk: 'p', n: 0 });
   if (home) await regions.until(regions.changes.setHome(regions.directory.findContainer('d', 'c').rid, home));
@@ -48,7 +49,9 @@ describe('while its home is away', () => {
     const { regions, send } = await open('B');
     regions.crash('B');
     const throttled = { statusCode: 429, retryAfterMilliseconds: 1_000 };
-    expect(await send('C', `POST ${DOCS}`, [PATCH, PATCH], BULK)).toMatchObject({ json: [throttled, throttled] });
+    expect(await send('C', `POST ${DOCS}`, [PATCH, PATCH], BULK)).toMatchObject({
+      json: [throttled, throttled],
+    });
   });
 });
 
@@ -78,27 +81,36 @@ describe('a write that is sent again', () => {
     trigger: [`POST ${DOCS}`, { id: 'b', pk: 'p' }, { 'x-ms-documentdb-post-trigger-include': 'add' }],
   };
 
-  test.each(Object.keys(INCREMENTS))('as a %s gets its first reply, in any region and after a crash', async (kind) => {
-    const { regions, begin, send, count } = await scripted('B');
-    const [line, body, headers] = INCREMENTS[kind];
-    const request = [line, body, { ...headers, ...call(1) }];
-    const other = begin('A', `POST ${DOCS}`, { id: 'other', pk: 'p' });
-    const [first, ...hedged] = await regions.until(Promise.all(['A', 'C'].map((one) => begin(one, ...request))));
-    await regions.until(other);
-    expect(first.status).toBeLessThan(202);
-    await regions.run(30_000);
-    regions.crash('B');
-    await regions.start('B');
-    await regions.run(15_000);
-    for (const again of [...hedged, await send('C', ...request)]) expect(seen(again)).toEqual(seen(first));
-    expect(await count('C')).toBe(1);
-  });
+  test.each(Object.keys(INCREMENTS))(
+    'as a %s gets its first reply, in any region and after a crash',
+    async (kind) => {
+      const { regions, begin, send, count } = await scripted('B');
+      const [line, body, headers] = INCREMENTS[kind];
+      const request = [line, body, { ...headers, ...call(1) }];
+      const other = begin('A', `POST ${DOCS}`, { id: 'other', pk: 'p' });
+      const [first, ...hedged] = await regions.until(
+        Promise.all(['A', 'C'].map((one) => begin(one, ...request))),
+      );
+      await regions.until(other);
+      expect(first.status).toBeLessThan(202);
+      await regions.run(30_000);
+      regions.crash('B');
+      await regions.start('B');
+      await regions.run(15_000);
+      for (const again of [...hedged, await send('C', ...request)]) expect(seen(again)).toEqual(seen(first));
+      expect(await count('C')).toBe(1);
+    },
+  );
 
   test('as a create, a conditional replace or a delete gets its first reply, whatever has followed', async () => {
     const { send } = await open();
     const create = [`POST ${DOCS}`, { id: 'x', pk: 'p', text: 'one' }, call(1)];
     const created = await send('A', ...create);
-    const replace = [`PUT ${DOCS}/x`, { ...created.json, text: 'two' }, { 'if-match': created.json._etag, ...call(2) }];
+    const replace = [
+      `PUT ${DOCS}/x`,
+      { ...created.json, text: 'two' },
+      { 'if-match': created.json._etag, ...call(2) },
+    ];
     const remove = [`DELETE ${DOCS}/x`, '', call(3)];
     const firsts = [created, await send('A', ...replace), await send('A', ...remove)];
     expect(firsts.map(({ status }) => status)).toEqual([201, 200, 204]);
@@ -109,7 +121,9 @@ describe('a write that is sent again', () => {
 
   test('as a local patch to two regions counts once when they meet', async () => {
     const { regions, begin, count } = await scripted();
-    await regions.until(Promise.all(['A', 'C'].map((one) => begin(one, `PATCH ${DOCS}/a`, INCREMENT, call(1)))));
+    await regions.until(
+      Promise.all(['A', 'C'].map((one) => begin(one, `PATCH ${DOCS}/a`, INCREMENT, call(1)))),
+    );
     await regions.run(3_000);
     for (const region of regions.names) expect(await count(region)).toBe(1);
   });
