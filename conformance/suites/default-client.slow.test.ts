@@ -50,7 +50,9 @@ describe('with a process for each region', () => {
     const write = async () => (await items.upsert({ id: 'x', pk: 'p' })).statusCode;
     expect(await failOver('B')).toBe(0);
     expect(await write()).toBe(201);
-    await server.faults.add({ kind: 'isolate', region: 'A' });
+    // A passes the rehearsal, and falls further behind meanwhile.
+    await server.faults.add({ kind: 'throttle', from: 'B', to: 'A', entriesPerSecond: 3 });
+    await Promise.all(Array.from({ length: 6 }, write));
     expect(await write()).toBe(200);
 
     // Refused by B during the pause, the client falls back to the global endpoint.
@@ -60,7 +62,7 @@ describe('with a process for each region', () => {
       const { failedAttempts } = diagnostics.clientSideRequestStatistics.retryDiagnostics;
       return failedAttempts.map(({ statusCode }) => statusCode);
     };
-    await expect.poll(refusalsOfWrite, { timeout: 25_000 }).toContain(403);
+    await expect.poll(refusalsOfWrite, { timeout: 45_000 }).toContain(403);
 
     // Once A has caught up, the second attempt succeeds, and the client follows again.
     await server.faults.healAll();

@@ -54,6 +54,7 @@ test('a region that lacks a write answers as soon as that has arrived', async ()
 test('a region that has restarted asks for a watermark once', async () => {
   const { regions, crash, connect, insert, count } = await open();
   await insert('A', 'notes', 3);
+  await regions.run(1_000);
   crash('C');
   await regions.start('C');
   await connect('C');
