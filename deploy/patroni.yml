@@ -32,6 +32,8 @@ bootstrap:
     synchronous_mode: true
     synchronous_mode_strict: true
     synchronous_node_count: 1
+    # Otherwise an absent member's slot keeps all WAL for 30 minutes, which may fill the primary's disk.
+    member_slots_ttl: 0
     postgresql:
       use_pg_rewind: true
       parameters:

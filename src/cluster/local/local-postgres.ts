@@ -6,7 +6,7 @@ import { LOOPBACK, type ProcessRow, type Workspace } from './workspace.ts';
 
 const MEMBERS = 3;
 
-/** The settings that majority commit depends on. deploy/patroni.yml has the same. */
+/** The settings for majority commit and a bounded WAL. deploy/patroni.yml has the same. */
 export const PATRONI_SETTINGS = {
   ttl: 20,
   loop_wait: 2,
@@ -14,6 +14,7 @@ export const PATRONI_SETTINGS = {
   synchronous_mode: true,
   synchronous_mode_strict: true,
   synchronous_node_count: 1,
+  member_slots_ttl: 0,
 };
 
 /**
