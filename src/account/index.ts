@@ -64,6 +64,7 @@ export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';
 export {
   type AccountHistory,
+  changesAmong,
   DIRECTORY_PARTITION,
   readAccountHistory,
   stateAfter,

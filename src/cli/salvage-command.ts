@@ -3,6 +3,10 @@ import { type Loss, salvage as salvageDirectory } from '../region/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../runtime/index.ts';
 import { messageOf, printable, refuse, type Terminal } from './terminal.ts';
 
+const IMPORT_STEP =
+  'After the start, other regions add the writes that they have. Load what is still missing: ' +
+  'orrery import DATABASE/CONTAINER FILE';
+
 /** Runs `orrery salvage` and returns the exit code. */
 export async function salvage(argv: readonly string[], terminal: Terminal): Promise<number> {
   const { values, positionals, problems } = readFlags(SALVAGE_OPTIONS, argv, environment());
@@ -27,6 +31,7 @@ export async function salvage(argv: readonly string[], terminal: Terminal): Prom
     });
     const summary = losses.length === 0 ? 'no write is lost' : 'salvaged with these losses';
     const lines = [`${summary}; next: orrery start --data ${data}`, ...losses.map(describe)];
+    if (losses.some(({ file }) => file !== undefined)) lines.push(IMPORT_STEP);
     terminal.out(json ? JSON.stringify({ event: 'salvaged', data, losses }) : lines.join('\n'));
     return 0;
   } catch (error) {
@@ -35,8 +40,14 @@ export async function salvage(argv: readonly string[], terminal: Terminal): Prom
   }
 }
 
-function describe({ region, container, finding, file, itemCount }: Loss): string {
+function describe(loss: Loss): string {
+  const { region, container, finding, file, itemCount, isOutdated, deletedFile, deletedCount } = loss;
   const place = [region, container].filter((part) => part !== undefined).join(', ') || 'account';
-  const saved = file === undefined ? '' : `; ${itemCount} further item(s) are intact, in ${file}`;
-  return printable(`  ${place}: ${finding}${saved}`);
+  const parts = [
+    finding,
+    file && `${itemCount} further item(s) are intact${isOutdated ? ' but may be outdated' : ''}, in ${file}`,
+    deletedFile && `${deletedCount} item(s) were deleted later, and may be back: ${deletedFile}`,
+    loss.definitionFile && `the container's definition is in ${loss.definitionFile}`,
+  ];
+  return printable(`  ${place}: ${parts.filter(Boolean).join('; ')}`);
 }

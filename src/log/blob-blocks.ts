@@ -10,6 +10,7 @@ export const BLOCK_HEADER_BYTES = 8;
 const BLOCK_BYTES_MAX = 2 ** 31 - 1;
 /** A sync of gigabytes at once would stall the log's syncs on the same disk. */
 const UNSYNCED_BYTES_MAX = 16 << 20;
+const SEARCHED_BYTES = 1 << 20;
 
 /** A blob is missing, is too short, or fails a checksum. */
 export class BlobDamagedError extends Error {
@@ -122,6 +123,35 @@ export async function* readBlocks(blobs: BlobStore, name: string, end: number): 
     offset += BLOCK_HEADER_BYTES + payload.length;
     yield payload;
   }
+}
+
+/** The intact blocks of a damaged blob. After a damaged block it finds only blocks of up to 1 MiB. */
+export async function* intactBlocks(
+  blobs: BlobStore,
+  name: string,
+): AsyncGenerator<{ readonly offset: number; readonly payload: Buffer }> {
+  const size = await blobs.size(name);
+  for (let offset = 0; offset + BLOCK_HEADER_BYTES <= size; ) {
+    const payload = await readBlock(blobs, name, offset).catch((error: unknown) => {
+      if (!(error instanceof BlobDamagedError)) throw error;
+    });
+    if (payload) yield { offset, payload };
+    offset = payload
+      ? offset + BLOCK_HEADER_BYTES + payload.length
+      : await searchBlock(blobs, name, offset + 1);
+  }
+}
+
+/** The offset of the first intact block from `start` on, or one from which to search on. */
+async function searchBlock(blobs: BlobStore, name: string, start: number): Promise<number> {
+  const bytes = await blobs.read(name, start, 2 * SEARCHED_BYTES + BLOCK_HEADER_BYTES);
+  for (let at = 0; at < SEARCHED_BYTES && at + BLOCK_HEADER_BYTES < bytes.length; at++) {
+    const [length, from] = [bytes.readUInt32BE(at), at + BLOCK_HEADER_BYTES];
+    if (length === 0 || length > SEARCHED_BYTES || from + length > bytes.length) continue;
+    if (checksum(start + at, bytes.subarray(from, from + length)) === bytes.readUInt32BE(at + 4))
+      return start + at;
+  }
+  return start + SEARCHED_BYTES;
 }
 
 /** How many of the first `size` bytes are intact blocks, and the damage that follows them, if any. */

@@ -25,6 +25,7 @@ export {
   BlobDamagedError,
   BlobWriter,
   encodeBlock,
+  intactBlocks,
   readBlock,
   readBlocks,
   readSoleBlock,

@@ -102,7 +102,13 @@ export {
 } from './read/open-conflicts.ts';
 export type { SourceView } from './read/partition-source.ts';
 export type { ItemChange } from './read/recent-changes.ts';
-export { checkpointDocuments, type StoredDocument, storedDocuments } from './read/stored-documents.ts';
+export {
+  checkpointDocuments,
+  looseDocuments,
+  looseLsn,
+  type StoredDocument,
+  storedDocuments,
+} from './read/stored-documents.ts';
 export { storedItemBytes, storedItems } from './read/stored-items.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {

@@ -54,7 +54,8 @@ export type { RegionMedia } from './region-media.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
 export { loadItems } from './restore/load-items.ts';
 export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';
-export { type Loss, salvage } from './salvage/salvage.ts';
+export type { Loss } from './salvage/losses.ts';
+export { salvage } from './salvage/salvage.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
 export {

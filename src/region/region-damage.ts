@@ -31,19 +31,26 @@ export function regionDamage(region: string, reason: unknown): RegionDamagedErro
   return isDamage ? new RegionDamagedError(region, reason.message, reason) : undefined;
 }
 
+/** A partition knows no paths, so its findings get the folder of its shard here. Returns any other error. */
+export function namingFolder(error: unknown, folder: string): unknown {
+  if (error instanceof LogDamagedError && !error.message.includes(folder)) error.message += ` (in ${folder})`;
+  return error;
+}
+
 /** Adds the next step to the damage of a region whose data no other region has. Returns any other error. */
 export function withoutPeers(region: string, error: unknown): unknown {
   const damage = regionDamage(region, error);
-  const step = 'Restore a backup, or stop the server and run orrery salvage to keep what is intact';
+  const step =
+    'Restore a backup, or stop the server and run orrery salvage with its --data to keep what is intact';
   return damage === undefined ? error : new RegionDamagedError(region, `${damage.finding}. ${step}`, damage);
 }
 
 /** The log line that tells the operator how to recover. */
 export function damageReport(region: string, finding: string): string {
   return (
-    `region ${region} stays down: ${finding}. The other regions serve. Do not restore its files. ` +
-    `Run orrery fault wipe "${region}", then orrery fault start "${region}". To keep the writes that only ` +
-    'this region has, stop the server and run orrery salvage instead'
+    `region ${region} stays down: ${finding.replace(/\.$/, '')}. The other regions serve. Do not put back ` +
+    'older files. To keep the writes that only this region has, stop the server and run orrery salvage ' +
+    `with its --data. To give them up, run orrery fault wipe "${region}", then orrery fault start "${region}"`
   );
 }
 

@@ -11,7 +11,7 @@ import { demandOneHistory } from './forgotten-partitions.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import { openRegion } from './region.ts';
 import { RegionApis } from './region-apis.ts';
-import { type RegionDamagedError, regionDamage } from './region-damage.ts';
+import { namingFolder, type RegionDamagedError, regionDamage } from './region-damage.ts';
 import { openRegionDisk, openRegionStore, rebuildOwnLog } from './region-disk.ts';
 import type { RegionGate } from './region-gate.ts';
 import type { Region } from './region-interface.ts';
@@ -157,7 +157,7 @@ export class RegionOpener {
       return open;
     } catch (error) {
       await store.close();
-      throw error;
+      throw namingFolder(error, this.#options.paths.root);
     }
   }
 

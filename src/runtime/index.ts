@@ -24,7 +24,14 @@ export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { waitUntil } from './clock/wait-until.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
-export { damageMessage, fileFolder, releaseSetAside, setAside } from './disk/damaged-files.ts';
+export {
+  damageMessage,
+  fileFolder,
+  releaseSetAside,
+  retainSetAside,
+  setAside,
+  setAsideName,
+} from './disk/damaged-files.ts';
 export { lacksDescriptors } from './disk/descriptors.ts';
 export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';

@@ -11,14 +11,16 @@
  * - `damage-map.ts` knows which keys cannot be read.
  * - `reads` has lookups, snapshots and cursors.
  * - `compaction` keeps the runs few.
+ * - `loose-runs.ts` reads what is left of a store that does not open.
  * - `leveldb` migrates the stores of data format 5 and earlier.
  *
  * Read `store.ts` first for the contract, then `runs.ts` and `run-store.ts`.
  */
 export { storeBytes } from './disk-use.ts';
 export { demandMigrationRoom } from './leveldb/migration.ts';
+export { LooseRuns } from './loose-runs.ts';
 export { destroyStore, openStore, setStoreAside } from './open-store.ts';
-export { overlaps } from './runs.ts';
+export { type KeyRange, overlaps } from './runs.ts';
 export { scanBatches } from './scan-batches.ts';
 export {
   DamagedRangeError,

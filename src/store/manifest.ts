@@ -90,7 +90,10 @@ export async function recoverManifest(
   }
   // After a crash of the process, the names that were just read may not be durable yet.
   await disk.syncDirectory(directory);
-  const leftovers = [...unused, ...names.filter((name) => UNFINISHED_FILES.test(name))];
+  // A manifest that names a missing file may be an older copy, and the files that it lacks the newer data.
+  const isDoubted = [...filesOf(stored.runs)].some(({ name }) => !names.includes(name));
+  if (isDoubted) await folder.setAside([...unused]);
+  const leftovers = [...(isDoubted ? [] : unused), ...names.filter((name) => UNFINISHED_FILES.test(name))];
   for (const name of leftovers) await folder.remove(name);
   // New files will get these names again.
   if (leftovers.length > 0) await disk.syncDirectory(directory);

@@ -76,7 +76,8 @@ export class RunSet {
     const file = files.find(({ name }) => name === error.place?.file);
     if (file === undefined) return this.#life.fail(error);
     this.damage.note(file, error);
-    return new DamagedRangeError(`The store cannot read this data: ${error.message}.`, error);
+    const step = "Try again while the server repairs it; the server's log has the next step";
+    return new DamagedRangeError(`The store cannot read this data: ${error.message}. ${step}.`, error);
   }
 
   pin(): Version {

@@ -96,6 +96,17 @@ describe("the account's log", () => {
     expect(await count((await start()).client)).toBe(20);
   });
 
+  test('that has lost one record still names the later containers', async () => {
+    const { server, client } = await start(...ONE);
+    await client.makeContainer('early', 'lost');
+    await client.makeContainer('d', 'c');
+    await write(client, 0, 5);
+    await server.stop();
+    for (const folder of ['account', 'account-copy']) flip(folder, '"id":"early"');
+    const loss = (await salvage()).find(({ itemCount }) => itemCount === 5);
+    expect([loss.container, idsIn(loss.definitionFile)]).toEqual(['d/c', ['c']]);
+  });
+
   test.each(ISOLATIONS)('that has lost a container is refused, and salvaged (%s)', async (isolation) => {
     const flags = [...ONE, '--isolation', isolation];
     const folders = ['account', 'account-copy'].map((name) => `${own.data}/${name}`);
@@ -146,25 +157,58 @@ describe("a region's log", () => {
   test('that ends before the store is refused, and salvaged from the store', async () => {
     const log = `${own.data}/regions/A/log`;
     await (await filled(10, ...ONE)).server.stop();
-    cpSync(log, `${log}.old`, { recursive: true });
     const second = await start(...ONE);
+    cpSync(log, `${log}.old`, { recursive: true });
     await write(second.client, 10, 20);
     await second.server.stop();
     cpSync(`${log}.old`, log, { recursive: true });
     const said = await refusal(...ONE);
-    expect(said).toMatch(/ends at entry 10, but the store has 20.*orrery salvage/);
+    expect(said).toMatch(/ends at entry 10, but the store has 20 \(in .*regions.A\).*orrery salvage/);
     expect(said).not.toMatch(/wipe/i);
     expect(await salvage()).toEqual([{ region: 'A', finding: expect.stringContaining('may be lost') }]);
     expect(await count((await start(...ONE)).client)).toBe(20);
   });
 
+  test.each([[[]], [['--workers', '2']]])(
+    'is refused if its whole folder is an older copy (%j)',
+    async (more) => {
+      const [flags, region] = [[...ONE, ...more], `${own.data}/regions/A`];
+      await (await filled(10, ...flags)).server.stop();
+      cpSync(region, `${own.data}/old`, { recursive: true });
+      const second = await start(...flags);
+      await write(second.client, 10, 20);
+      await second.server.stop('SIGKILL');
+      rmSync(region, { recursive: true });
+      cpSync(`${own.data}/old`, region, { recursive: true });
+      expect(await refusal(...flags)).toMatch(/is a copy from an earlier time.*orrery salvage/);
+      expect(await salvage()).toContainEqual({
+        region: 'A',
+        finding: expect.stringContaining('may be lost'),
+      });
+      expect(await count((await start(...flags)).client)).toBe(10);
+    },
+  );
+
+  test('that is gone with all other files leaves each container named as empty', async () => {
+    await (await filled(3, ...ONE)).server.stop();
+    rmSync(`${own.data}/regions/A`, { recursive: true });
+    expect(await salvage()).toContainEqual({
+      region: 'A',
+      container: 'd/c',
+      finding: expect.stringContaining('is empty'),
+    });
+  });
+
   test('without a store keeps the writes before the damage, and saves those after it', async () => {
-    await (await filled(30, ...ONE)).server.stop();
+    const first = await filled(30, ...ONE);
+    await first.client.ask('DELETE', `${DOCS}/i0`, { headers: { 'x-ms-documentdb-partitionkey': '["i0"]' } });
+    await first.server.stop();
     flip('regions/A/log', '"id":"i9"');
     rmSync(`${own.data}/regions/A/store`, { recursive: true });
     expect(await refusal(...ONE)).toContain('neither the store nor a checkpoint');
     const [loss, ...others] = await salvage();
     expect([loss, others]).toMatchObject([{ container: 'd/c', itemCount: 20 }, []]);
+    expect(idsIn(loss.deletedFile)).toEqual(['i0']);
     expect(await salvage()).toEqual([]);
     const { ready, client } = await start(...ONE);
     expect(await count(client)).toBe(9);

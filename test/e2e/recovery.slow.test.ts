@@ -103,7 +103,7 @@ describe('a log that is damaged in the middle', () => {
   /** Overwrites bytes amid the items of a region, of which many more follow, and deletes its store. */
   async function damage(region: string): Promise<{ path: string; segment: string; size: number }> {
     const folder = join(own.data, 'regions', region, 'log');
-    const segment = (await readdir(folder)).filter((name) => name !== 'lock').sort()[0] ?? '';
+    const segment = (await readdir(folder)).filter((name) => name.endsWith('.segment')).sort()[0] ?? '';
     const path = join(folder, segment);
     const file = await open(path, 'r+');
     const { bytesRead, buffer } = await file.read(Buffer.alloc(1 << 20), 0, 1 << 20, 0);
@@ -178,7 +178,7 @@ describe('a log that is damaged in the middle', () => {
     await expectEverywhere(first.ready, ids);
     await first.server.stop();
     const folder = join(own.data, 'regions', 'One', 'log');
-    const segments = (await readdir(folder)).filter((name) => name !== 'lock').sort();
+    const segments = (await readdir(folder)).filter((name) => name.endsWith('.segment')).sort();
     expect(segments.length).toBeGreaterThan(1);
     const file = await open(join(folder, segments[0] ?? ''), 'r+');
     await file.write(Buffer.from('!'), 0, 1, 2_000_000);
@@ -228,7 +228,7 @@ test.each(['none', 'process'])(
     const { server, ready } = await start(...flags);
     const reason = async () => String((await manage(ready, 'GET', '/readyz')).json.reason);
     while (!(await reason()).startsWith('not running: One')) await pause(50);
-    expect(server.stderr).toContain('the disk is a copy from an earlier time');
+    expect(server.stderr).toContain('is a copy from an earlier time');
     expect((await manage(ready, 'POST', '/faults/wipe', { region: 'One' })).status).toBe(200);
     expect((await manage(ready, 'POST', '/faults/start', { region: 'One' })).status).toBe(200);
     await expectEverywhere(ready, new Set(['before', 'after']));
@@ -296,6 +296,8 @@ test('a region makes its views anew for what an older disk led to and nobody rem
   await restart('Three', async () => {
     await rm(last, { recursive: true });
     await rename(`${last}.copy`, last);
+    // As with a copy from the same start, no count shows that it is older.
+    await rm(join(own.data, 'account', 'known-logs'), { recursive: true });
     await restart('Two', () => post('/faults/wipe', { region: 'Two' }));
     await post('/faults', { kind: 'cut', from: 'One', to: 'Three', direction: 'both' });
     await post('/faults', { kind: 'cut', from: 'Two', to: 'Three', direction: 'both' });

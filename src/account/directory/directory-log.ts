@@ -59,6 +59,12 @@ export async function readAccountHistory(log: Log, revision: number): Promise<Ac
   return { changes: history.changes.filter((change) => change.revision > revision) };
 }
 
+/** The changes among some entries of the directory's log. */
+export function changesAmong(entries: readonly Uint8Array[]): AccountChange[] {
+  const bodies = entries.flatMap((entry) => (entry[1] === KIND_CHANGE ? Buffer.from(entry.subarray(2)) : []));
+  return bodies.map((body) => JSON.parse(body.toString()) as AccountChange);
+}
+
 /** The state that a part of a history leads to. Both may have any stored form. */
 export function stateAfter(start: AccountState, changes: readonly AccountChange[]): AccountState {
   return upgraded(withChanges(upgraded(start), changes));

@@ -23,6 +23,7 @@ export async function demandOtherCopy(
     'Conflict',
     `No other region is known to have the data of '${region}', so a wipe could delete the only copy. ` +
       (regions.length > 1 ? 'Start the other regions first. ' : '') +
-      'If its files are damaged, stop the server and run orrery salvage. To delete the data, give --force.',
+      'If its files are damaged, stop the server and run orrery salvage with its --data. ' +
+      'To delete the data, give --force.',
   );
 }

@@ -16,8 +16,8 @@ export interface MirroredLogOptions {
   readonly partition: PartitionNumber;
   /** Is told of each repair. */
   readonly warn: (line: string) => void;
-  /** If given, entries that neither copy has end the log there, and this is told of the loss. */
-  readonly onLoss?: ((finding: string) => void) | undefined;
+  /** If given, entries that neither copy has end the log there, and this gets the intact ones after them. */
+  readonly onLoss?: ((finding: string, later: readonly Uint8Array[]) => void) | undefined;
 }
 
 interface Contents {
@@ -108,7 +108,11 @@ function joinCopies(copies: readonly Copy[], { onLoss }: MirroredLogOptions): Co
   const damages = copies.flatMap(({ damage }) => damage ?? []).join('; ');
   const finding = `${damages}; neither copy has what followed entry ${last}`;
   if (onLoss === undefined || entries.size === 0) throw new LogDamagedError(finding);
-  onLoss(finding);
+  const later = Array.from({ length: tail - last }, (_, at) => last + 1 + at);
+  onLoss(
+    finding,
+    later.flatMap((lsn) => copies.flatMap((copy) => copy.entries.get(lsn) ?? []).slice(0, 1)),
+  );
   return { head, tail: last, entries };
 }
 
@@ -131,7 +135,7 @@ async function mend(
   };
   if (copy.damage !== undefined) {
     const keptAs = await replaceFileLog(copy.options, catchUp);
-    warn(damageMessage(copy.damage, keptAs, 'It was written again from what both copies have'));
+    warn(damageMessage(copy.damage, keptAs, 'It was written again from what is intact in either copy'));
     if (whole.tail >= copy.tail) await releaseSetAside(fileFolder(disk, directory));
   } else if (copy.tail < whole.tail && (copy.tail > 0 || copy.options === copies[0])) {
     const finding = copy.tail === 0 ? 'is missing' : `lacks ${whole.tail - copy.tail} of its entries`;

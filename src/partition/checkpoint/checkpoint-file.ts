@@ -17,6 +17,7 @@ import {
   BlobDamagedError,
   type BlobStore,
   BlobWriter,
+  intactBlocks,
   LogVersionError,
   type PartitionNumber,
   readBlock,
@@ -200,15 +201,23 @@ export class Checkpoint implements CheckpointManifest {
     }
   }
 
-  /** The records of the chunks that are not damaged. None if the index is. */
-  async *intactChunks(): AsyncGenerator<Iterable<StoreRecord>> {
-    const unlessDamaged = (error: unknown) => {
+  /** The records of the chunks that are not damaged, also if the manifest is. Their partition number is 0. */
+  static async *intactChunks(
+    blobs: BlobStore,
+    name: string,
+    compression: Compression,
+  ): AsyncGenerator<Iterable<StoreRecord>> {
+    const opened = await Checkpoint.open(blobs, name, compression).catch((error: unknown) => {
       if (!(error instanceof BlobDamagedError)) throw error;
-      return undefined;
-    };
-    for (const { offset } of (await this.#readIndex().catch(unlessDamaged)) ?? []) {
-      const chunk = await readBlock(this.#blobs, this.name, offset).catch(unlessDamaged);
-      if (chunk !== undefined) yield recordsIn(await this.#unpack(chunk), this.source);
+    });
+    for await (const { offset, payload } of intactBlocks(blobs, name)) {
+      if (opened ? offset >= opened.#indexOffset : payload.length === TRAILER_BYTES) return;
+      // Without a manifest, the chunks end at the first block that does not unpack.
+      const chunk = await (opened
+        ? opened.#unpack(payload)
+        : unpackChunk(payload, compression).catch(() => undefined));
+      if (chunk === undefined) return;
+      yield recordsIn(chunk, 0);
     }
   }
 

@@ -20,7 +20,7 @@ import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 const AWAITED_MS = 2_000;
 
 const NEXT_STEPS = {
-  alone: 'Restore it from a backup, or stop the server and run orrery salvage',
+  alone: 'Restore it from a backup, or stop the server and run orrery salvage with its --data',
   amongOthers: 'Once the other regions have all writes of this one, wipe it with orrery fault wipe',
 };
 

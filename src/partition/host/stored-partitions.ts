@@ -10,7 +10,11 @@ const INVALID_LSN = Number.MAX_SAFE_INTEGER;
 
 /** The last entry that a partition's views include; 0 if they are missing or incomplete. */
 export function storedLsn(store: Store, number: PartitionNumber): Lsn {
-  const stored = store.get(positionKey(number));
+  return lsnIn(store.get(positionKey(number)));
+}
+
+/** `storedLsn`, from the record of a position. */
+export function lsnIn(stored: Buffer | undefined): Lsn {
   const lsn = stored === undefined ? 0 : decodePosition(stored).lsn;
   return lsn === INVALID_LSN ? 0 : lsn;
 }

@@ -1,12 +1,15 @@
 /** Reads the documents of a partition that cannot be opened, from its store or a checkpoint. */
 import { compareBytes } from '../../base/index.ts';
-import type { PartitionNumber } from '../../log/index.ts';
+import type { HybridTime } from '../../causality/index.ts';
+import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
-import { DamagedRangeError, overlaps, type Store, scanBatches } from '../../store/index.ts';
-import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
+import { DamagedRangeError, type LooseRuns, overlaps, type Store, scanBatches } from '../../store/index.ts';
+import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
+import { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
-import { boundKey, kindEnd, kindOf, trailingNumber } from '../codec/store-key.ts';
+import { boundKey, kindEnd, kindOf, positionKey, trailingNumber } from '../codec/store-key.ts';
+import { lsnIn } from '../host/stored-partitions.ts';
 
 export interface StoredDocument {
   readonly key: ItemKey;
@@ -44,8 +47,49 @@ export async function* storedDocuments(
 }
 
 /** Skips the damaged chunks. */
-export async function* checkpointDocuments(checkpoint: Checkpoint): AsyncGenerator<StoredDocument> {
-  for await (const records of checkpoint.intactChunks())
+export async function* checkpointDocuments(
+  { blobs, compression }: Pick<CheckpointCatalog, 'blobs' | 'compression'>,
+  name: string,
+): AsyncGenerator<StoredDocument> {
+  for await (const records of Checkpoint.intactChunks(blobs, name, compression))
     for (const [key, value] of records)
       if (kindOf(key) === 'd') yield decodeDocument(value, trailingNumber(key));
+}
+
+/** The last entry of the partition that any of the runs includes; 0 if none tells. */
+export async function looseLsn(runs: LooseRuns, partition: PartitionNumber): Promise<Lsn> {
+  let lsn = 0;
+  for await (const { value } of runs.records({ from: positionKey(partition), to: kindEnd(partition, 'm') }))
+    lsn = Math.max(lsn, lsnIn(value));
+  return lsn;
+}
+
+/**
+ * The newest version of each item, among the store keys that `isWanted` accepts. A tombstone hides its key,
+ * unless a later batch has written that again.
+ */
+export async function* looseDocuments(
+  runs: LooseRuns,
+  partition: PartitionNumber,
+  isWanted: (storeKey: Buffer) => boolean,
+): AsyncGenerator<StoredDocument> {
+  const range = { from: boundKey(partition, 'd'), to: kindEnd(partition, 'd') };
+  const deletedIn = new Map<number, number>();
+  for await (const { key, value, batch = Number.POSITIVE_INFINITY } of runs.records(range)) {
+    const number = trailingNumber(key);
+    if (value === undefined) deletedIn.set(number, Math.max(batch, deletedIn.get(number) ?? 0));
+  }
+  async function* versions(): AsyncGenerator<StoredDocument> {
+    for await (const { key, value, batch = 0 } of runs.records(range)) {
+      const number = trailingNumber(key);
+      if (value !== undefined && isWanted(key) && batch >= (deletedIn.get(number) ?? 0))
+        yield decodeDocument(value, number);
+    }
+  }
+  // A further pass, so that no item's text stays in memory.
+  const newest = new Map<ItemKey, HybridTime>();
+  for await (const { key, put } of versions())
+    if (put.time >= (newest.get(key) ?? 0)) newest.set(key, put.time);
+  for await (const one of versions())
+    if (newest.get(one.key) === one.put.time && newest.delete(one.key)) yield one;
 }

@@ -29,7 +29,12 @@ export interface PartitionPlan {
   readonly end: Lsn;
   /** The last LSN that any file shows. The entries after `end` are given up. */
   readonly known: Lsn;
+  /** No file shows any write, but a lost one may have. `known` is then 1. */
+  readonly isUntold?: boolean;
 }
+
+/** `damaged`: the partitions whose logs lack entries. `doubted`: all, and the log may have lost its end. */
+type Scope = 'damaged' | 'all' | 'doubted';
 
 interface Findings {
   readonly lineage: Lineage;
@@ -40,6 +45,7 @@ interface Findings {
   readonly stored: Lsn;
   /** The last LSN that the log, the store or a checkpoint shows. */
   readonly known: Lsn;
+  readonly isUntold: boolean;
 }
 
 /**
@@ -56,7 +62,7 @@ export async function rebuildLog(
   const remains = await ShardRemains.open(folder);
   try {
     if (remains.log.doubt !== undefined) throw refusal('nothing shows which writes the log has lost');
-    const plans = (await planPartitions(remains, state, 'damaged')).flatMap(({ changed }) => changed);
+    const plans = await planPartitions(remains, state, 'damaged');
     const short = plans.find(({ end, known }) => end < known);
     if (short !== undefined)
       throw refusal(`neither the store nor a checkpoint has all of partition ${short.lineage.number}`);
@@ -69,51 +75,53 @@ export async function rebuildLog(
   }
 }
 
-/** The partitions that share logs: those of one container, or the copy that a move is making. */
-export interface Family {
-  readonly containerRid: string;
-  /** A plan for each partition, or none if their logs stay as they are. */
-  readonly changed: readonly PartitionPlan[];
-}
-
 /**
- * Plans the containers whose logs lack entries. With `all`, it also makes sure that every other partition has
- * an intact checkpoint from which its log goes on, and plans the containers for which that is impossible.
+ * Plans the containers whose logs lack entries. In a wider scope, it also plans those with a partition that
+ * has no intact checkpoint from which its log goes on.
  */
 export async function planPartitions(
   remains: ShardRemains,
   state: AccountState,
-  scope: 'damaged' | 'all',
-): Promise<Family[]> {
+  scope: Scope,
+): Promise<PartitionPlan[]> {
   const dropped = new Set(remains.log.dropped());
   const copies = movesOf(state).flatMap((move) =>
-    move.to === state.shard
-      ? { rid: move.containerRid, partitions: partsOf(move).map(({ copy }) => copy) }
-      : [],
+    move.to === state.shard ? { partitions: partsOf(move).map(({ copy }) => copy) } : [],
   );
-  const families: Family[] = [];
-  for (const { rid, partitions } of [...Object.values(state.containers), ...copies]) {
+  const changed: PartitionPlan[] = [];
+  // The partitions of one container share logs, and so do the copies that one move is making.
+  for (const { partitions } of [...Object.values(state.containers), ...copies]) {
     const all: Findings[] = [];
-    for (const lineage of partitions) all.push(await examine(remains, lineage));
+    for (const lineage of partitions) all.push(await examine(remains, lineage, scope));
     const isDamaged = all.some(
       ({ lineage, lost, tail, known }) => lost.length > 0 || known > tail || dropped.has(lineage.number),
     );
     const plans: PartitionPlan[] = [];
-    if (isDamaged || scope === 'all') for (const one of all) plans.push(await plan(remains, one));
+    if (isDamaged || scope !== 'damaged')
+      for (const one of all) plans.push({ ...(await plan(remains, one)), isUntold: one.isUntold });
     const isChanged = isDamaged || plans.some(({ end, known }) => end < known);
-    families.push({ containerRid: rid, changed: isChanged ? plans : [] });
+    if (isChanged) changed.push(...plans);
   }
-  return families;
+  return changed;
 }
 
-async function examine(remains: ShardRemains, lineage: Lineage): Promise<Findings> {
+async function examine(remains: ShardRemains, lineage: Lineage, scope: Scope): Promise<Findings> {
   const { head, tail } = remains.extent(lineage);
   const lost: Lsn[] = [];
   for await (const { lsn, entries } of remains.entries(lineage, head))
     if (entries.length === 0) lost.push(lsn);
-  const stored = (await remains.storedLsn(lineage.number)) ?? 0;
+  const stored = await remains.storedLsn(lineage.number);
   const checkpointed = remains.catalog.of(lineage.number).at(-1)?.position.lsn ?? 0;
-  return { lineage, head, tail, lost, stored, known: Math.max(tail, stored, checkpointed) };
+  let known = Math.max(tail, stored ?? 0, checkpointed);
+  // Damaged files may be the only ones that show the writes which the log has lost.
+  if (scope !== 'damaged' && !stored)
+    for (const { lsn } of [
+      ...(await remains.looseRuns(lineage.number)),
+      ...(await remains.checkpointFiles(lineage)),
+    ])
+      known = Math.max(known, lsn);
+  const isUntold = scope === 'doubted' && known === 0 && stored === undefined;
+  return { lineage, head, tail, lost, stored: stored ?? 0, known: isUntold ? 1 : known, isUntold };
 }
 
 /** Keeps all writes with as much of the log as possible, or else as many writes as follow without a gap. */
@@ -146,7 +154,8 @@ export async function writeLog(
   return replaceFileLog(options, async (log) => {
     for (const one of plans) await writePlanned(remains, log, one);
     for (const number of remains.log.partitions().filter(isCopied)) await copyLog(remains, log, number);
-    await Promise.all(remains.log.dropped().flatMap((number) => (isCopied(number) ? log.drop(number) : [])));
+    const dropped = remains.log.dropped().filter(isCopied);
+    await Promise.all(dropped.map((number) => log.drop(number)));
   });
 }
 

@@ -3,7 +3,7 @@
  *
  * Each partition keeps its history up to the first write that no file has. Its later items that are still
  * readable go to a file of JSON Lines, and so do those of containers that the account has lost. Damaged files
- * are set aside, and none is deleted. A region that may have lost writes gets a new origin first, so that it
+ * are retained, and none is deleted. A region that may have lost writes gets a new origin first, so that it
  * does not use their dots again, and takes from the other regions what those have.
  */
 import {
@@ -16,23 +16,15 @@ import {
   shardCountOf,
   shardState,
 } from '../../account/index.ts';
-import {
-  BlobWriter,
-  createFileBlobStore,
-  hasFileLog,
-  type Log,
-  LogDamagedError,
-  openFileLog,
-  type PartitionNumber,
-} from '../../log/index.ts';
-import { type Disk, type Runtime, setAside } from '../../runtime/index.ts';
+import { hasFileLog, type Log, LogDamagedError, openFileLog, type PartitionNumber } from '../../log/index.ts';
+import { type Disk, fileFolder, type Runtime, retainSetAside, setAside } from '../../runtime/index.ts';
 import { setStoreAside } from '../../store/index.ts';
-import { PIECE_BYTES } from '../storage/copy-blob.ts';
 import { DataDirectory, DataDirectoryError, shardPaths } from '../storage/data-directory.ts';
-import { demandKnownLog } from '../storage/known-logs.ts';
+import { demandKnownLog, OlderLogError } from '../storage/known-logs.ts';
 import { type PartitionPlan, planPartitions, writeLog } from './log-rebuild.ts';
+import { type Loss, saveLoss } from './losses.ts';
+import { containersByPartition, type NamedContainer } from './lost-containers.ts';
 import { type ShardFolder, ShardRemains } from './shard-remains.ts';
-import { findStrayItems } from './stray-items.ts';
 
 export interface SalvageOptions {
   readonly runtime: Runtime;
@@ -42,19 +34,6 @@ export interface SalvageOptions {
   readonly warn: (line: string) => void;
 }
 
-/** Something that the salvaged directory lacks, or may lack. */
-export interface Loss {
-  /** Undefined for the account. */
-  readonly region?: string;
-  /** `DATABASE/CONTAINER`; undefined if the loss is not known to lie in one container. */
-  readonly container?: string | undefined;
-  readonly finding: string;
-  /** The file with the intact items that the container lacks, if there are any. */
-  readonly file?: string;
-  readonly itemCount?: number;
-}
-
-const NEWLINE = Buffer.from('\n');
 /** The log is written in one go, so it needs little space ahead. */
 const SEGMENT_BYTES = 16 << 20;
 
@@ -65,21 +44,26 @@ export async function salvage(options: SalvageOptions): Promise<Loss[]> {
     throw new DataDirectoryError(`${path} is not the data directory of a server`);
   const data = await DataDirectory.open(disk, path);
   const losses: Loss[] = [];
+  const unapplied: Uint8Array[] = [];
   const log = await data.openAccount(runtime, {
     warn,
-    onLoss: (finding) => losses.push({ finding: `the account may lack its last changes: ${finding}` }),
+    onLoss(finding, later) {
+      losses.push({ finding: `the account may lack its last changes: ${finding}` });
+      unapplied.push(...later);
+    },
   });
   try {
     await data.raiseFormat(runtime, warn);
-    await salvageRegions(options, data, log, losses);
+    await salvageRegions({ ...options, unapplied }, data, log, losses);
   } finally {
     await log.close();
   }
   return losses;
 }
 
+/** `unapplied`: the entries of the account's log that follow a lost one. */
 async function salvageRegions(
-  options: SalvageOptions,
+  options: SalvageOptions & { readonly unapplied: readonly Uint8Array[] },
   data: DataDirectory,
   log: Log,
   losses: Loss[],
@@ -88,6 +72,7 @@ async function salvageRegions(
   if (state === undefined) throw new DataDirectoryError(`${data.path} holds no account; restore a backup`);
   const { runtime } = options;
   let directory: Directory | undefined = await openEmbeddedDirectory({ runtime, log, initial: state });
+  const containers = containersByPartition(state, options.unapplied);
   let isRenewed = losses.length > 0;
   let next = state.next.partition;
   try {
@@ -102,7 +87,13 @@ async function salvageRegions(
           else if (isOld) await directory?.execute({ kind: 'renewOrigin', region: region.name });
           isRenewed ||= isAccountBehind;
         };
-        const outcome = await salvageShard(folder, { region, state: shardState(state, shard), shard, renew });
+        const outcome = await salvageShard(folder, {
+          region,
+          state: shardState(state, shard),
+          shard,
+          containers,
+          renew,
+        });
         losses.push(...outcome.losses);
         next = Math.max(next, outcome.next);
       }
@@ -121,6 +112,7 @@ interface ShardOrder {
   readonly region: RegionRecord;
   readonly state: AccountState;
   readonly shard: number;
+  readonly containers: ReadonlyMap<PartitionNumber, NamedContainer>;
   /** Gives the region a new origin, or all regions if the account has lost history. */
   readonly renew: (isAccountBehind: boolean) => Promise<void>;
 }
@@ -134,13 +126,14 @@ async function salvageShard(
   const { state, region } = order;
   const logOptions = { runtime, disk, directory: paths.log, segmentBytes: SEGMENT_BYTES };
   let damage: string | undefined;
+  let isOlder = false;
   try {
     await demandKnownLog(disk, { paths, origin: region.origin, shard: order.shard });
     if (!(await hasFileLog(disk, paths.log))) return { losses: [], next: 0 };
     await (await openFileLog(logOptions)).close();
   } catch (error) {
     if (!(error instanceof LogDamagedError)) throw error;
-    damage = error.message;
+    [damage, isOlder] = [error.message, error instanceof OlderLogError];
     warn(damage);
   }
   const remains = await ShardRemains.open(folder);
@@ -149,29 +142,25 @@ async function salvageShard(
     const next = [...numbers, ...remains.log.dropped()].reduce((most, one) => Math.max(most, one + 1), 0);
     const isUnknown = (number: PartitionNumber) => number >= state.next.partition;
     const unknown = [...numbers].filter(isUnknown).map((one) => abandoned(remains, one));
-    const families = await planPartitions(remains, state, 'all');
-    const plans = families.flatMap(({ changed }) => changed);
+    const logDoubt = isOlder ? damage : damage && remains.log.doubt;
+    const plans = await planPartitions(remains, state, logDoubt === undefined ? 'all' : 'doubted');
     if (damage === undefined && plans.length + unknown.length === 0) return { losses: [], next };
     const losses: Loss[] = [];
     const isShort = plans.some(({ lineage, known }) => known > remains.extent(lineage).tail);
-    const doubt = (damage && remains.log.doubt) ?? (isShort ? `${paths.log} ends too early` : undefined);
-    if (doubt !== undefined)
-      losses.push({ finding: `writes that had not reached the store may be lost: ${doubt}` });
-    for (const { containerRid, changed } of families) {
-      for (const plan of changed.filter(({ end, known }) => end < known)) {
-        const { lineage, end, known } = plan;
-        const finding = `partition ${lineage.number} keeps the first ${end} of its ${known} writes`;
-        const container = nameOf(state, containerRid);
-        losses.push({ container, finding, ...(await saveStrayItems(folder, remains, plan)) });
-      }
-    }
-    for (const plan of unknown) {
-      const finding = `partition ${plan.lineage.number} belongs to a container that the account has lost`;
-      losses.push({ finding, ...(await saveStrayItems(folder, remains, plan)) });
+    const doubt = logDoubt ?? (isShort ? `${paths.log} ends too early` : undefined);
+    if (doubt !== undefined) losses.push({ finding: `writes that no other file has may be lost: ${doubt}` });
+    for (const plan of [...plans.filter(({ end, known }) => end < known), ...unknown]) {
+      const container = order.containers.get(plan.lineage.number);
+      losses.push(
+        await saveLoss(plan, { remains, data: folder.data, container, isUnknown: unknown.includes(plan) }),
+      );
     }
     if (losses.length > 0) await order.renew(unknown.length > 0);
     await writeLog(remains, logOptions, plans, isUnknown);
     await setAsideGivenUp(remains, [...plans, ...unknown]);
+    const id = runtime.uuid().slice(0, 8);
+    for (const files of [fileFolder(disk, paths.log), fileFolder(disk, paths.store), remains.catalog.blobs])
+      if (losses.length > 0) await retainSetAside(files, id);
     return { losses: losses.map((loss) => ({ region: region.name, ...loss })), next };
   } finally {
     await remains.close();
@@ -182,38 +171,6 @@ async function salvageShard(
 function abandoned(remains: ShardRemains, number: PartitionNumber): PartitionPlan {
   const known = Math.max(1, remains.log.tail(number));
   return { lineage: { number, range: { min: '', max: 'FF' } }, base: undefined, end: 0, known };
-}
-
-function nameOf({ containers, databases }: AccountState, rid: string): string | undefined {
-  const container = containers[rid];
-  return container && `${databases[container.databaseRid]?.id}/${container.definition.id}`;
-}
-
-async function saveStrayItems(
-  { runtime, disk, data }: Pick<SalvageOptions, 'runtime' | 'disk' | 'data'>,
-  remains: ShardRemains,
-  plan: PartitionPlan,
-): Promise<Pick<Loss, 'file' | 'itemCount'>> {
-  const name = `partition-${plan.lineage.number}-${runtime.uuid().slice(0, 8)}.jsonl`;
-  const file = new BlobWriter(createFileBlobStore(disk, `${data}/salvaged`), name);
-  const lines: Uint8Array[] = [];
-  let [itemCount, bytes] = [0, 0];
-  await findStrayItems(remains, plan, async (body) => {
-    // In JSON text, a line break can only be white space.
-    lines.push(
-      Buffer.from(body).map((byte) => (byte === 0x0a || byte === 0x0d ? 0x20 : byte)),
-      NEWLINE,
-    );
-    itemCount += 1;
-    bytes += body.length;
-    if (bytes < PIECE_BYTES) return;
-    bytes = 0;
-    await file.append(Buffer.concat(lines.splice(0)));
-  });
-  if (itemCount === 0) return {};
-  await file.append(Buffer.concat(lines));
-  await file.sync();
-  return { file: `${data}/salvaged/${name}`, itemCount };
 }
 
 /** Sets aside the checkpoints and the store that have writes which the new log lacks. */

@@ -13,13 +13,22 @@ import {
   type Checkpoint,
   CheckpointCatalog,
   holds,
+  looseLsn,
+  parseCheckpointName,
   STORE_FORMAT,
   storedLsn,
   storedPartitions,
   writeCheckpoint,
 } from '../../partition/index.ts';
-import type { Disk, Runtime } from '../../runtime/index.ts';
-import { DamagedRangeError, isShortage, openStore, type Store, StoreFailedError } from '../../store/index.ts';
+import { type Disk, type Runtime, setAsideName } from '../../runtime/index.ts';
+import {
+  DamagedRangeError,
+  isShortage,
+  LooseRuns,
+  openStore,
+  type Store,
+  StoreFailedError,
+} from '../../store/index.ts';
 import { PIECE_BYTES } from '../storage/copy-blob.ts';
 import { checkpointFolder } from '../storage/data-directory.ts';
 
@@ -43,6 +52,7 @@ export class ShardRemains {
   readonly log: LogSurvey;
   readonly catalog: CheckpointCatalog;
   #store: Store | undefined;
+  #loose: Promise<LooseRuns[]> | undefined;
 
   private constructor(folder: ShardFolder, log: LogSurvey, catalog: CheckpointCatalog) {
     this.folder = folder;
@@ -85,6 +95,23 @@ export class ShardRemains {
   /** Undefined if the store cannot tell. */
   storedLsn(number: PartitionNumber): Promise<Lsn | undefined> {
     return this.withStore(async (store) => storedLsn(store, number));
+  }
+
+  /** Each group of run files, with the partition's last entry in it, or 0. It reads them all. */
+  async looseRuns(number: PartitionNumber): Promise<{ readonly runs: LooseRuns; readonly lsn: Lsn }[]> {
+    this.#loose ??= LooseRuns.in(this.folder.disk, this.folder.paths.store);
+    const found = [];
+    for (const runs of await this.#loose) found.push({ runs, lsn: await looseLsn(runs, number) });
+    return found;
+  }
+
+  /** The files of a partition's and its ancestors' checkpoints, also those that are damaged or set aside. */
+  async checkpointFiles(lineage: Lineage): Promise<{ readonly name: string; readonly lsn: Lsn }[]> {
+    return (await this.catalog.blobs.list()).flatMap((name) => {
+      const parts = parseCheckpointName(setAsideName(name)?.original ?? name);
+      const isOwn = parts?.stage === 'checkpoint' && logsOf(lineage).includes(parts.partition);
+      return isOwn ? { name, lsn: parts.lsn } : [];
+    });
   }
 
   /** The first and the last LSN of a partition's log, counted with the logs of its ancestors. */

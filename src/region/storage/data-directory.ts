@@ -18,7 +18,7 @@ import { DiskReserve } from './disk-reserve.ts';
  *
  *   format              version of this layout
  *   account/            log of the embedded directory; its lock guards the whole data directory
- *   account/known-logs  an empty file for each log that a region has begun
+ *   account/known-logs  empty files that name each log of a region, and count its starts
  *   account-copy/       the second copy of the account's log
  *   salvaged/           the items that `orrery salvage` found outside any container
  *   *.reserve           space for a start and for deletions on a full disk
@@ -164,7 +164,7 @@ interface AccountLogOptions {
   readonly disk?: Disk;
   /** See `MirroredLogOptions`. */
   readonly warn?: (line: string) => void;
-  readonly onLoss?: (finding: string) => void;
+  readonly onLoss?: (finding: string, later: readonly Uint8Array[]) => void;
 }
 
 const ACCOUNT_COPY = 'account-copy';
@@ -227,7 +227,10 @@ async function checkFormat(disk: Disk, path: string): Promise<number> {
   if (text === MOVED) throw new DataDirectoryError(`the data directory ${path} was ${MOVED}`);
   const format = Number(text);
   if (!Number.isSafeInteger(format) || format < 1) {
-    throw new DataDirectoryError(`the data directory ${path} has an unreadable format file ('${text}')`);
+    throw new DataDirectoryError(
+      `the data directory ${path} has an unreadable format file ('${text}'). ` +
+        `If this version has last run it, delete ${path}/format`,
+    );
   }
   if (format > FORMAT) {
     throw new DataDirectoryError(

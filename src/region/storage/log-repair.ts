@@ -55,7 +55,8 @@ export class LogRepair {
     if (!isWhole)
       step =
         'The region serves from its store, but cannot write a checkpoint in its place. Free disk space, ' +
-        'and let any split or move end. If the store is damaged too, stop the server and run orrery salvage';
+        'and let any split or move end. If the store is damaged too, stop the server and ' +
+        'run orrery salvage with its --data';
     warn(`${finding}. ${step}`);
     return isWhole;
   }

@@ -2,7 +2,7 @@
  * A damaged file may hold the last copy of some data, so a repair never deletes it. It *sets the file aside*:
  * it renames `NAME` to `NAME.N.damaged` in the same folder, where N counts up. No reader looks at such a
  * file. Once the repair has verified a replacement, it *releases* the file, and only the newest few released
- * files stay for an investigation.
+ * files stay for an investigation. A salvage has no replacement, so it *retains* such files for good.
  */
 import type { Disk } from './disk.ts';
 
@@ -67,11 +67,22 @@ export async function releaseSetAside(
   }
 }
 
+/** Renames the files that were set aside to `NAME.N.damaged.ID.kept`, which nothing reads or deletes. */
+export async function retainSetAside(folder: FileFolder, id: string): Promise<void> {
+  for (const { name } of setAsideAmong(await folder.list())) await folder.rename(name, `${name}.${id}.kept`);
+}
+
+/** The parts of a name that `setAside` gave; undefined for any other. */
+export function setAsideName(name: string): { original: string; number: number } | undefined {
+  const [, original, number] = SET_ASIDE.exec(name) ?? [];
+  return original === undefined ? undefined : { original, number: Number(number) };
+}
+
 /** Newest first. */
 function setAsideAmong(names: readonly string[]): { name: string; original: string; number: number }[] {
   const found = names.flatMap((name) => {
-    const [, original, number] = SET_ASIDE.exec(name) ?? [];
-    return original === undefined ? [] : { name, original, number: Number(number) };
+    const parts = setAsideName(name);
+    return parts === undefined ? [] : { name, ...parts };
   });
   return found.sort((a, b) => b.number - a.number);
 }

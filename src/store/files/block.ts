@@ -47,6 +47,27 @@ export class Block {
     return (checksum | 0) === wordAt(bytes, end - 4) ? new Block(bytes, start, end) : undefined;
   }
 
+  /** The intact data blocks of a whole file, found by their endings. They alone have no head. */
+  static *dataBlocksIn(bytes: Buffer, seed: number): Generator<Block> {
+    for (let end = ENTRY_BYTES + ENDING_BYTES, searched = 0; end <= bytes.length; end++) {
+      const recordBytes = wordAt(bytes, end - ENDING_BYTES);
+      if (recordBytes <= 0 || recordBytes >= end - searched) continue;
+      // Back through the table, whose offsets fall to 0.
+      let [table, offset] = [end - ENDING_BYTES, recordBytes];
+      while (offset > 0 && table - ENTRY_BYTES - recordBytes >= searched) {
+        table -= ENTRY_BYTES;
+        const [keyAt, valueAt] = [wordAt(bytes, table), wordAt(bytes, table + 4) >>> 1];
+        offset = keyAt >= 0 && keyAt < valueAt && valueAt <= offset ? keyAt : -1;
+      }
+      const start = table - recordBytes;
+      const block =
+        offset === 0 && Block.verified(bytes, start, { offset: start, length: end - start }, seed);
+      if (!block) continue;
+      searched = end;
+      yield block;
+    }
+  }
+
   /** Where a record begins in `bytes`, and so where its predecessor or the head ends. Takes `count` too. */
   keyAt(index: number): number {
     return this.#start + wordAt(this.bytes, this.#table + ENTRY_BYTES * index);

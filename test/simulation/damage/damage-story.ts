@@ -5,7 +5,7 @@
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';
-import { DAMAGES, type DamageName, drawDamages, type Part } from './file-damage.ts';
+import { ALL_DAMAGES as DAMAGES, type DamageName, drawDamages, type Part } from './file-damage.ts';
 import { DATA, type ServerShape, SimulatedServer } from './simulated-server.ts';
 
 export type DamageCheck =
@@ -61,8 +61,8 @@ export async function playDamageStory(seed: number, changes: Partial<Plot> = {})
   await runtime.run({ untilMs: STORY_MS_MAX, isDone: () => isDone });
   if (isDone) await playing;
   else story.violate('the process goes on', 'the story does not end');
-  const { plot, violations, losses, server } = story;
-  return { plot, violations, losses, lines: server.lines };
+  const { plot, violations, losses, server, isAnyLost } = story;
+  return { plot, violations, losses, isAnyLost, lines: server.lines, paths: server.disk.paths() };
 }
 
 class DamageStory {
@@ -71,6 +71,8 @@ class DamageStory {
   readonly violations: { check: DamageCheck; message: string }[] = [];
   /** What `orrery salvage` has listed; undefined if it was not needed. */
   losses: { container?: string; file?: string }[] | undefined;
+  /** Whether some acknowledged item is neither served nor in a file of the salvage. */
+  isAnyLost = false;
   readonly #runtime: SimulatedRuntime;
   readonly #random: SeededRandom;
   /** By container and id, the acknowledged value of each item that is not deleted. */
@@ -95,6 +97,11 @@ class DamageStory {
     await this.#fill('first');
     await this.#sleep(QUIET_MS);
     const older = server.disk.copy();
+    // An older log is a valid log. Without the store, only a later start shows that it is older.
+    if (plot.damages.includes('olderLog') && !this.#isIntact('store')) {
+      await server.stop();
+      await server.start();
+    }
     if (plot.splits) await this.#demand(server.manage('POST', '/split', { container: 'd/first' }));
     if (plot.hasLaggingPeer && plot.regions.length > 1)
       await this.#demand(server.manage('POST', '/faults/kill', { region: 'B' }));
@@ -229,7 +236,6 @@ class DamageStory {
       file ? disk.contents(file).toString().trim().split('\n') : [],
     );
     const savedValues = new Set(saved.map((line) => JSON.parse(line).value));
-    let isAnyLost = false;
     for (const [container, items] of this.#acknowledged) {
       const isReported = losses.some((loss) => [undefined, `d/${container}`].includes(loss.container));
       for (const [region, isChangeFeed] of plot.regions.flatMap((name) => [[name], [name, true]])) {
@@ -240,12 +246,12 @@ class DamageStory {
         if (wrong.length > 0 && !isReported)
           this.violate('an acknowledged write is served, or its loss is reported', where);
         if (!wrong.some((id) => items.has(id) && !savedValues.has(items.get(id)))) continue;
-        isAnyLost = true;
+        this.isAnyLost = true;
         if (this.#hasIntactItems()) this.violate('no intact copy is deleted', where);
       }
     }
     const left = disk.paths().filter((path) => path.startsWith(`${DATA}/regions/A/`));
-    for (const [path, bytes] of isAnyLost ? damaged : []) {
+    for (const [path, bytes] of this.isAnyLost ? damaged : []) {
       const isKept = left.some((other) => disk.contents(other).equals(bytes));
       // The checkpoints of a container that has lost nothing are replaced as usual.
       if (!isKept && this.#isLostPartition(path))

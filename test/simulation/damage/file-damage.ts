@@ -108,7 +108,21 @@ export const DAMAGES = {
   lostStore: lost('store'),
 } satisfies Record<string, Damage>;
 
-export type DamageName = keyof typeof DAMAGES;
+/** Kinds that only a story's own plot names. */
+const SINGLED_OUT = {
+  allTrailers: {
+    parts: ['store'],
+    strike: (scene) => flip(scene, filesOf(scene, 'store', '.run'), (used) => [used - 4, used]),
+  },
+  allCheckpointEnds: {
+    parts: ['checkpoints'],
+    strike: (scene) => flip(scene, filesOf(scene, 'checkpoints', '.checkpoint'), (used) => [used - 4, used]),
+  },
+} satisfies Record<string, Damage>;
+
+export const ALL_DAMAGES = { ...DAMAGES, ...SINGLED_OUT };
+
+export type DamageName = keyof typeof ALL_DAMAGES;
 
 /** None, one or two kinds of damage. */
 export function drawDamages(random: SeededRandom): DamageName[] {
@@ -116,10 +130,7 @@ export function drawDamages(random: SeededRandom): DamageName[] {
   const drawn = [
     ...new Set(Array.from({ length: random.pick([0, 1, 1, 2, 2, 2]) }, () => random.pick(names))),
   ];
-  const parts = drawn.flatMap((name) => DAMAGES[name].parts);
-  // An older log is a valid log. Without the store, no file may be left that shows the later writes.
-  const isUndetectable = drawn.includes('olderLog') && parts.includes('store');
   // A folder that is replaced after it was damaged would undo the damage.
   const isReplacement = (name: DamageName) => Number(/^(older|lost)/.test(name));
-  return isUndetectable ? ['olderLog'] : drawn.sort((a, b) => isReplacement(b) - isReplacement(a));
+  return drawn.sort((a, b) => isReplacement(b) - isReplacement(a));
 }
