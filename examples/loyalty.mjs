@@ -1,4 +1,4 @@
-// Loyalty with the MongoDB driver: points add up in every region, and an award's home grants it once.
+// Loyalty with the MongoDB driver: points add up in every region, and one region grants each award once.
 import assert from 'node:assert/strict';
 import { MongoClient } from 'mongodb';
 import { start } from 'orrery';
@@ -7,8 +7,6 @@ const db = await start({ regions: ['West US', 'North Europe', 'Japan East'], lat
 const clients = db.regions.map(({ apis }) => new MongoClient(apis.mongo));
 const clubs = clients.map((client) => client.db('club'));
 await clubs[0].collection('members').insertOne({ _id: 'ada', points: 0 });
-await clubs[0].createCollection('awards');
-await db.setHome('club/awards', 'North Europe');
 await db.quiesce();
 
 await db.fault({ kind: 'isolate', region: 'Japan East' });

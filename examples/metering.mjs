@@ -1,5 +1,5 @@
-// Metering with the NoSQL client: regions take blocks of a quota from its home, and count their usage
-// locally.
+// Metering with the NoSQL client: regions take blocks of a quota under a condition, and count their
+// usage locally.
 import assert from 'node:assert/strict';
 import { CosmosClient } from '@azure/cosmos';
 import { start } from 'orrery';
@@ -14,7 +14,6 @@ for (const [id, calls] of Object.entries({ quotas: 40, usage: 0 })) {
   const { container } = await database.containers.create({ id, partitionKey: '/id' });
   await container.items.create({ id: 'acme', calls });
 }
-await db.setHome('billing/quotas', 'West US');
 await db.quiesce();
 
 const tenant = (client, container) => client.database('billing').container(container).item('acme', 'acme');

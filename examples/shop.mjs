@@ -1,4 +1,4 @@
-// A shop with the MongoDB driver: the stock has a home and is never oversold, while carts work in every
+// A shop with the MongoDB driver: a sale has a condition and never oversells, while carts work in every
 // region.
 import assert from 'node:assert/strict';
 import { MongoClient } from 'mongodb';
@@ -10,7 +10,6 @@ const shops = clients.map((client) => client.db('shop'));
 const [west, , japan] = shops;
 await west.collection('stock').insertOne({ _id: 'lamp', left: 10 });
 await west.collection('carts').insertOne({ _id: 'ada', items: [] });
-await db.setHome('shop/stock', 'West US');
 await db.quiesce();
 
 async function buy(shop) {
@@ -29,7 +28,7 @@ await db.fault({ kind: 'isolate', region: 'Japan East' });
 await assert.rejects(buy(japan));
 await japan.collection('carts').updateOne({ _id: 'ada' }, { $push: { items: 'bulb' } });
 await west.collection('carts').updateOne({ _id: 'ada' }, { $push: { items: 'shade' } });
-console.log('Cut off from the home, Japan East cannot sell, but still fills carts.');
+console.log('Cut off from the decider, Japan East cannot sell, but still fills carts.');
 
 await db.quiesce(); // heals the cut, and waits for replication
 const { items } = await japan.collection('carts').findOne();

@@ -41,6 +41,10 @@ export class FaultClient {
   }
 
   /** Which region decides conflicts of a container. */
+  async merge(database: string): Promise<void> {
+    await this.#ask('POST', '/homes', { database, merge: true });
+  }
+
   hub(container: string): Promise<unknown> {
     return this.#ask('GET', `/faults/hub?container=${encodeURIComponent(container)}`);
   }

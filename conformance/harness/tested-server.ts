@@ -5,6 +5,7 @@ import type { Apis, NamedEndpoint, StartRequest } from './running-server.ts';
 import { type ClientRequest, connect, type Sdk } from './sdks.ts';
 import { borrowServer } from './server-pool.ts';
 import { ServerProcess } from './server-process.ts';
+import { sendTo } from './wire.ts';
 
 /** The server of a file or group of tests: it runs from before the first of them until after the last. */
 export class TestedServer {
@@ -65,6 +66,12 @@ export class TestedServer {
   /** Endpoint of the region at `index` of the failover order. */
   region(index: number): NamedEndpoint {
     return this.regions[index];
+  }
+
+  /** Keeps every write of the present databases local, so that conditions and unique values can race. */
+  async mergeAll(): Promise<void> {
+    for (const { id } of (await sendTo(this.endpoint, 'GET /dbs')).json.Databases)
+      await this.faults.merge(id);
   }
 
   /** Cuts every link between the regions. */

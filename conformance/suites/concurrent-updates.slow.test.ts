@@ -19,6 +19,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
 
     async function duringCut(work) {
       await server.faults.quiesce();
+      await server.mergeAll();
       await server.cutAll();
       await work();
       await server.faults.quiesce();

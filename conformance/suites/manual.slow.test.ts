@@ -122,7 +122,7 @@ test('the programs for a default start do what their pages say', async () => {
 
   const programOf = (name) => blocksOf(name).find(({ language }) => language === 'js').code;
   await reader.save('points.mjs', programOf('README.md'));
-  expect(await reader.run('node points.mjs')).toBe('5 + 3 = 8\n');
+  expect(await reader.run('node points.mjs')).toBe('5 + 3 = 8\n1 sold, 0 left\n');
 
   // The page on merge procedures continues that program. Without its procedure, the later write would win.
   const conflict = `
@@ -140,5 +140,5 @@ test('the programs for a default start do what their pages say', async () => {
     'merge.mjs',
     programOf('README.md') + programOf('docs/concepts/merge-procedures.md') + conflict,
   );
-  expect(await reader.run('node merge.mjs')).toBe('5 + 3 = 8\ncancelled\n');
+  expect(await reader.run('node merge.mjs')).toBe('5 + 3 = 8\n1 sold, 0 left\ncancelled\n');
 });

@@ -26,6 +26,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
     /** Behind a cut, runs the steps in turn, each in a later millisecond. */
     async function concurrently(...steps) {
       await server.faults.quiesce();
+      await server.mergeAll();
       await server.cutAll();
       for (const step of steps) {
         await step();
@@ -157,7 +158,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
         await atOnce(9, () => items[at].patch([incr('/n', amounts[at])]));
       });
       await expectItems(items, { n: 9 * amounts[0] + 10 * amounts[1] });
-      await expectCounts(id, { lost: 1, races: 0 });
+      await expectCounts(id, { lost: 1, races: 1 });
     });
 
     test('an update that changes nothing causes no write conflict in a transaction', async () => {
@@ -325,7 +326,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))(
         await items[at].patch([{ op: 'add', path: '/rows/0/tags/-', value: at }, incr('/n', 1)]);
       });
       await expectItems(items, { v: 9, n: 2, rows: [{ tags: [0, 1] }] });
-      await expectCounts(id, { lost: 1, races: 0 });
+      await expectCounts(id, { lost: 1, races: 1 });
     });
 
     test('a condition that holds in two regions is counted as a race, and the report names its container', async () => {

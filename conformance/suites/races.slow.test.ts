@@ -30,6 +30,7 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('races
 
   async function isolateA() {
     await server.faults.quiesce();
+    await server.mergeAll();
     await server.faults.add({ kind: 'isolate', region: 'A' });
   }
 

@@ -35,6 +35,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
 
   async function viewsOf(more: object = {}): Promise<[Container, Container, Container]> {
     const container = await makeContainer(database, { more: { uniqueKeyPolicy, ...more } });
+    await server.mergeAll();
     return (await server.viewsOf(sdk, container, 'Session')) as [Container, Container, Container];
   }
 

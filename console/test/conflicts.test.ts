@@ -300,6 +300,7 @@ describe('races between write regions', () => {
     const documents = ['bo', 'cy', 'di'].map((name) => ({ _id: name, name, credit: 500 }));
     await mongo(0, { insert: 'planets', documents });
     await server.quiesce();
+    await manage('homes', { database: 'sample_mongo', merge: true });
     await manage('faults', { kind: 'isolate', region: 'West US' });
     await update(0, { _id: 'bo' }, { name: 'zed' });
     await update(0, { _id: 'di', credit: 500 }, { name: 'bo' });

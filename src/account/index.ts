@@ -57,7 +57,14 @@ export {
   deciderOf,
   regionOfTerm,
 } from './deciders/decider.ts';
-export { HOME_NOTICE_MS, homeOf, type NamedMerge, namedChoices, namedHomes } from './deciders/homes.ts';
+export {
+  HOME_NOTICE_MS,
+  homeOf,
+  mergesAll,
+  type NamedMerge,
+  namedChoices,
+  namedHomes,
+} from './deciders/homes.ts';
 export { movedHomes, regionsWithHomes } from './deciders/lost-homes.ts';
 export { hasSerialOperations, type PendingTerm, pendingTerms } from './deciders/terms.ts';
 export type { AccountChange } from './directory/account-change.ts';

@@ -58,7 +58,11 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     status: (shard) => leased(shard)?.status(),
     metrics: (shard) => withPointLatencies(node.shards.get(shard)?.metrics()),
     fill: (shard) => leased(shard)?.fill(),
-    takeUnserved: () => ({ ...node.unserved.take(), latencies: slowLog.latencies.take() }),
+    takeUnserved: () => ({
+      ...node.unserved.take(),
+      latencies: slowLog.latencies.take(),
+      decided: slowLog.decided.take(),
+    }),
     peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
     runningOperations: () => slowLog.running.list(),
     cancelOperation: (id) => slowLog.running.cancel(id),

@@ -278,7 +278,7 @@ export class LocalDeployment implements Deployment {
 
   async takeUnserved(region: string): Promise<ListenerCounts[]> {
     const { unserved, slowLog } = this.#member(region);
-    return [{ ...unserved.take(), latencies: slowLog.latencies.take() }];
+    return [{ ...unserved.take(), latencies: slowLog.latencies.take(), decided: slowLog.decided.take() }];
   }
 
   async close(): Promise<void> {

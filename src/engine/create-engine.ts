@@ -34,7 +34,7 @@ import { MergedRanges } from './requests/merged-ranges.ts';
 import { Meter } from './requests/meter.ts';
 import { OperationRunner } from './requests/operation-runner.ts';
 import { TokenSeal } from './requests/token-seal.ts';
-import { strictContextOf } from './strict-refusals.ts';
+import { imitatesAzure, strictContextOf } from './strict-refusals.ts';
 import { Governor } from './throughput/governor.ts';
 import { type PartitionLoad, PartitionLoads } from './throughput/partition-loads.ts';
 import type { RegionUsage } from './throughput/usage.ts';
@@ -202,6 +202,7 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
       handlers,
       longRequests: new LongRequests(options.runtime, directory),
       operationTimeoutMs,
+      isStrict: imitatesAzure(strictContextOf(options)),
       isLinked: (region: string) => forwarder.isLinked(region),
     },
     serve: (question: DeciderQuestion) => serveAsDecider(context, question),

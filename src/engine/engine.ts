@@ -146,6 +146,8 @@ export interface Engine {
     readonly handlers: RequestHandlers;
     readonly longRequests: LongRequests;
     readonly operationTimeoutMs: number;
+    /** With `--strict` every write is local, as in Azure. */
+    readonly isStrict: boolean;
     /** See `Forwarder.isLinked`. */
     readonly isLinked: (region: string) => boolean;
   };

@@ -77,6 +77,8 @@ export interface ResultHead {
   readonly lastTime?: HybridTime | undefined;
   /** For a part of a joint commit: the time that the commit's entries share. */
   readonly time?: HybridTime | undefined;
+  /** The home, or the decider of a write with a condition. Undefined for a local write. */
+  readonly decidedIn?: string | undefined;
   /** The number and size of the items in the partition. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }

@@ -88,7 +88,7 @@ export { bytesOfSteps } from './replay/history.ts';
 export { placeOf } from './replay/history-edits.ts';
 export { idlePartOf, keptEtagOf, mayKeepVersion } from './replay/idle.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
-export { hasSeenItem } from './replay/record.ts';
+export { isRace } from './replay/record.ts';
 export { compareAhead, hashAhead } from './replay/value-changes.ts';
 export {
   type Attempt,

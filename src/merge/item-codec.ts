@@ -313,13 +313,16 @@ const ACQUISITION_INSERT = 1;
 const ACQUISITION_RACE = 2;
 const ACQUISITION_BY_POLICY = 4;
 const ACQUISITION_SEARCHED = 8;
+const ACQUISITION_DECIDED = 16;
 
 /** Dot, context, time, flags, [beaten dots, dots of the previous values, their texts]. */
 export function encodeAcquisition(writer: ByteWriter, acquisition: Acquisition): void {
   const { dot, context, time, isInsert, race } = acquisition;
   encodeDot(writer, dot);
   context.encode(writer);
-  const raceFlags = race ? ACQUISITION_RACE | (race.ranksByPolicy ? ACQUISITION_BY_POLICY : 0) : 0;
+  const rankFlags =
+    (race?.ranksByPolicy ? ACQUISITION_BY_POLICY : 0) | (race?.isDecided ? ACQUISITION_DECIDED : 0);
+  const raceFlags = race ? ACQUISITION_RACE | rankFlags : 0;
   writer
     .f64(time)
     .u8((isInsert ? ACQUISITION_INSERT : 0) | raceFlags | (race?.searchedKey ? ACQUISITION_SEARCHED : 0));
@@ -338,6 +341,7 @@ export function decodeAcquisition(reader: ByteReader): Acquisition {
   const previous = decodeDots(reader).map((by) => ({ by, text: reader.string() }));
   const searchedKey = flags & ACQUISITION_SEARCHED ? reader.string() : undefined;
   const race = { previous, beaten, searchedKey, ranksByPolicy: (flags & ACQUISITION_BY_POLICY) !== 0 };
+  if (flags & ACQUISITION_DECIDED) Object.assign(race, { isDecided: true });
   return { dot, context, time, isInsert, race };
 }
 

@@ -89,6 +89,8 @@ export interface Acquisition {
     readonly beaten: readonly Dot[];
     /** An update does not beat an insert: the container's policy ranks both alike. */
     readonly ranksByPolicy: boolean;
+    /** Since cluster version 4: one region has decided the write, so it beats a concurrent local one. */
+    readonly isDecided?: boolean | undefined;
     /** For an update of a new item: the unique key that it searched by. Later writes do not copy it. */
     readonly searchedKey?: string | undefined;
   };

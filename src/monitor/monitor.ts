@@ -10,6 +10,7 @@ import {
 } from '../runtime/index.ts';
 import { Alerts } from './alerts.ts';
 import { Backups } from './backups.ts';
+import { DecidedWrites } from './decided-writes.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
@@ -51,6 +52,8 @@ export class Monitor {
   readonly #turns = new SerialQueue();
   readonly #openedMs: number;
   readonly #readings = new Map<string, RegionReading>();
+  /** Since the monitor opened. */
+  readonly decided = new DecidedWrites();
   readonly #unserved = new Map<string, UnservedCounts>();
   #sampledState: AccountState;
   /** A sample that has not begun yet, which concurrent callers share. */
@@ -187,7 +190,8 @@ export class Monitor {
         );
     }
     for (const [region, , unserved] of answers) {
-      for (const { latencies, ...counts } of unserved) {
+      for (const { latencies, decided = [], ...counts } of unserved) {
+        for (const count of decided) this.decided.add(count);
         if (latencies !== undefined) sampler.addLatencies(region, latencies);
         sampler.addUnserved(region, counts);
         const { read, write, connection } = this.unservedIn(region);

@@ -1,6 +1,7 @@
 import { Histogram, type HistogramSnapshot } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import type { Runtime } from '../runtime/index.ts';
+import type { DecidedCount } from './decided-writes.ts';
 
 /** `read` is a read by key. `query` is any other read of items, for one page. */
 export type LatencyKind = 'read' | 'write' | 'query';
@@ -9,6 +10,7 @@ export type Latencies = Readonly<Record<LatencyKind, HistogramSnapshot>>;
 /** What one process's listeners have counted since the monitor last asked. */
 export interface ListenerCounts extends UnservedCounts {
   readonly latencies?: Latencies;
+  readonly decided?: readonly DecidedCount[];
 }
 
 /**

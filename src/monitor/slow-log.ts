@@ -1,6 +1,8 @@
 import type { Settings } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
-import { CostLedger } from './costs/cost-ledger.ts';
+import { CostLedger, type CostPlace } from './costs/cost-ledger.ts';
+import type { CostApi } from './costs/cost-report.ts';
+import { DecidedWrites } from './decided-writes.ts';
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 import { RequestLatencies } from './request-latencies.ts';
 import { RunningOperations } from './running-operations.ts';
@@ -28,6 +30,7 @@ export class SlowLog {
   readonly thresholdMs: number;
   readonly running: RunningOperations;
   readonly latencies: RequestLatencies;
+  readonly decided = new DecidedWrites();
   /** Absent without `--report`. */
   readonly costs: CostLedger | undefined;
   readonly #operations: SlowOperation[] = [];
@@ -59,6 +62,12 @@ export class SlowLog {
   /** Records a span, if the process exports traces. */
   trace(durationMs: number, describe: () => RequestFacts, parent?: TraceCarrier): void {
     this.#trace?.(durationMs, () => shortened(describe()), parent);
+  }
+
+  /** Counts a request that `region` has decided. A home also decides writes that give no `reason` for it. */
+  noteDecided(api: CostApi, place: CostPlace, region: string, reason: string | undefined): void {
+    this.decided.add({ api, region, count: 1 });
+    if (reason !== undefined) this.costs?.noteDecided(api, place, reason);
   }
 
   isSlow(durationMs: number): boolean {

@@ -40,6 +40,7 @@ export interface PartitionOptions extends ExpiryOptions {
   readonly isOnlyRegion: () => boolean;
   /** See PartitionRules. */
   readonly correctsRaces: () => boolean;
+  readonly decidesConditions?: (() => boolean) | undefined;
   /** See `ContainerModel`. */
   readonly numberedFromMs?: (() => number | undefined) | undefined;
   /** Told of each write that this region sees lose. */

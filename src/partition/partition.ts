@@ -99,6 +99,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       isOn: options.replaysUpdates,
       isOnlyRegion: options.isOnlyRegion,
       correctsRaces: options.correctsRaces,
+      decidesConditions: options.decidesConditions ?? (() => false),
       isStable,
     };
     this.prepared = new PreparedParts({

@@ -29,8 +29,6 @@ interface ModelTraits {
    * Partition keys have Murmur3 tokens, which a table of data format 4 or earlier gets from a derived index.
    */
   readonly hasPartitionTokens?: true;
-  /** Clients can run operations that are linearizable across regions. */
-  readonly hasSerialOperations?: true;
   /** A container can be renamed, so a name may come to mean another container. */
   readonly isRenamable?: true;
   /** A container with a system partition key is one logical partition, kept in its database's shard. */
@@ -58,7 +56,6 @@ const TRAITS: Readonly<Record<Model['api'], ModelTraits>> = {
     hasJointCommits: true,
     hasLargeItems: true,
     hasPartitionTokens: true,
-    hasSerialOperations: true,
     staysWithDatabase: true,
   },
   gremlin: NO_TRAITS,

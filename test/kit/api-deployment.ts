@@ -25,10 +25,31 @@ export interface ApiEndpoint {
   runStatement(statement: Statement): Promise<StatementResult>;
 }
 
-/** Regions A, B and C, all writable. Time passes only inside `regions.until` and `regions.run`. */
+/** Lets each database keep all its writes local, from its creation on. */
+function mergeAll({ directory }: RegionDeployment): void {
+  const merge = (rid: string) =>
+    directory
+      .execute({ kind: 'setHome', rid, region: false })
+      .then(() => directory.execute({ kind: 'endHomeChange', isCancelled: false }))
+      // The database may be gone, and another change may have ended this one.
+      .catch((error) => expect(['NotFound', 'Conflict']).toContain(error.code));
+  directory.onChange((_, previous, { databases }) => {
+    for (const { rid } of databases?.put ?? []) if (previous.databases[rid] === undefined) void merge(rid);
+  });
+  for (const rid of Object.keys(directory.state.databases)) void merge(rid);
+}
+
+/**
+ * Regions A, B and C, all writable. With `merge`, their conditions can race. Time passes only inside
+ * `regions.until` and `regions.run`.
+ */
 export async function openApiDeployment(
   names: ApiName | readonly ApiName[],
-  options: RegionDeploymentOptions & { settings?: Settings; context?: Partial<ApiContext> } = {},
+  options: RegionDeploymentOptions & {
+    settings?: Settings;
+    context?: Partial<ApiContext>;
+    merge?: boolean;
+  } = {},
 ) {
   // Simulated time must not wait for a module to load.
   const loaders = {};
@@ -37,6 +58,7 @@ export async function openApiDeployment(
     loaders[api] = async () => create;
   }
   const regions = await RegionDeployment.open({ multipleWriteRegions: true, ...options });
+  if (options.merge) mergeAll(regions);
   const running = new Map<Region, RegionApis>();
   const apisOf = (region: Region) =>
     new RegionApis({
@@ -81,6 +103,7 @@ type ApiDeployment = Awaited<ReturnType<typeof openApiDeployment>>;
 
 export interface ApiWorkload<Client, View> {
   readonly api: ApiName;
+  readonly merge?: boolean;
   /** Connects and signs in. Called again after a failed step. */
   connect(endpoint: ApiEndpoint): Client | Promise<Client>;
   /** Runs once, in the first region, before any fault. */
@@ -102,7 +125,11 @@ export async function runApiWorkload<Client, View>(
   seed: number,
   workload: ApiWorkload<Client, View>,
 ): Promise<View> {
-  const deployment = await openApiDeployment(workload.api, { seed, link: { jitterMs: 15 } });
+  const deployment = await openApiDeployment(workload.api, {
+    seed,
+    merge: workload.merge,
+    link: { jitterMs: 15 },
+  });
   const { regions } = deployment;
   const connect = async (name: string) => workload.connect(deployment.endpoint(name));
   await regions.until(connect('A').then((client) => workload.setUp(client)));

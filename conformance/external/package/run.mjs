@@ -16,7 +16,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const DEFAULT_PORTS = [8081, 8082, 8083, 8084, 8090, 8901, 8902, 10255, 10350];
 /** Each page, and what its first program prints. */
 const FIRST_PROGRAMS = {
-  'README.md': '5 + 3 = 8',
+  'README.md': '5 + 3 = 8\n1 sold, 0 left',
   'docs/apis/mongo.md': "customer: 'Ada'",
   'docs/apis/cassandra.md': 'total: 9.5',
   'docs/apis/gremlin.md': "'ada'",

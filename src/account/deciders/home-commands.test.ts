@@ -74,7 +74,7 @@ test('a container inherits the home of its database, unless it has its own', () 
 
 test('a container that merges has no home, whatever its database has', () => {
   const it = account().home('d', 'B').open();
-  expect(it.home('c', false).decider()).toBe('home B after B');
+  expect(it.home('c', false).decider()).toBe('home A after B');
   expect(['c', 'other'].map((id) => it.open().decider(id))).toEqual(['writer C', 'home B']);
   expect(namedHomes(it.state)).toEqual([{ database: 'd', region: 'B' }]);
   expect(it.home('c', 'A').run('endHomeChange', { isCancelled: true }).record('c').home).toBe(false);

@@ -7,7 +7,6 @@
  * writes. The list is durable, so a region that restarts needs no other region to know whether it decides.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { traitsOf } from '../../resource/index.ts';
 import type { Decision } from '../commands/decision.ts';
 import { type AccountChange, type Edits, withEdits } from '../directory/account-change.ts';
 import { shardNumbers, shardsOf } from '../shards/shard-state.ts';
@@ -38,9 +37,9 @@ export function pendingTerms(state: AccountState): PendingTerm[] {
   return [...(term.predecessors.length > 0 ? [{ term }] : []), ...groups.values()];
 }
 
-/** Whether clients can run lightweight transactions on the container. */
-export function hasSerialOperations({ definition }: ContainerRecord): boolean {
-  return traitsOf(definition.model).hasSerialOperations === true;
+/** Whether clients can send the container writes with a condition. */
+export function hasSerialOperations(record: ContainerRecord): boolean {
+  return mayHaveHome(record);
 }
 
 /** Extends any decision by the terms that it begins, and by the homes that it forces to move. */

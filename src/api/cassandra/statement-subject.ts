@@ -55,7 +55,9 @@ export function subjectOf(
   statements: readonly Pick<BoundStatement, 'plan'>[],
   isLoggedBatch: boolean,
 ): Subject | undefined {
-  const isSerial = statements.some(({ plan }) => plan.isConditional);
+  const isSerial = statements.some(
+    ({ plan }) => plan.isConditional && !(plan.table && forwarder.mergesAll(plan.table.path)),
+  );
   if (!isSerial && !forwarder.hasHomes) return undefined;
   const paths = [...new Set(statements.flatMap(({ plan }) => plan.written ?? []))].map(({ path }) => path);
   const homed = paths.flatMap((path) => {

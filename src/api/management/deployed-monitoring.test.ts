@@ -12,6 +12,7 @@ const monitor = {
   state: { regions: [] },
   history: { last: () => ({}), querySteps: () => stepsOf([]) },
   backups: {},
+  decided: { list: () => [] },
   alerts: { rules: [] },
 };
 const exported = finish(metricFamilies([], [], { monitor })).flatMap(({ name, type }) =>

@@ -106,8 +106,10 @@ function addDiscards(page: Page, found: readonly RegionMetrics[], { state }: Mon
   });
 }
 
-/** A series appears with its container's first race. */
-function addRaces(page: Page, found: readonly RegionMetrics[], { state }: Monitor): void {
+/** A series appears with its first decided write, or its container's first race. */
+function addRaces(page: Page, found: readonly RegionMetrics[], { state, decided }: Monitor): void {
+  page.family('orrery_decided_writes_total', 'counter', 'Requests that the region decided for all regions.');
+  for (const { region, api, count } of decided.list()) page.sample({ region, api }, count);
   page.family('orrery_condition_races_total', 'counter', 'Conditional writes that met a concurrent write.');
   page.each(found, ({ region, usage }) => {
     for (const { rid, ranges } of usage.containers) {

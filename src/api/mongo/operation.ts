@@ -7,6 +7,7 @@ import { WorkBudget } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import type {
   Change,
+  ContainerPath,
   Destination,
   Items,
   PartitionScope,
@@ -152,6 +153,15 @@ export interface Command {
 
 export type Commands = Readonly<Record<string, Command>>;
 
+/** See write/decided-commands.ts. */
+interface Decided {
+  readonly path: ContainerPath;
+  readonly reason: string | undefined;
+  readonly region: string;
+  /** What each of the command's writes asks of the engine. */
+  readonly context: RequestContext;
+}
+
 /** A write, and how far its partition's log reached when it was acknowledged. */
 export interface WritePosition {
   readonly scope: PartitionScope;
@@ -184,6 +194,10 @@ export class Operation extends Fields {
   readsMajority = false;
   /** For a forwarded command: writes of its client's region that have not arrived here yet. */
   lacking: readonly Position[] | undefined;
+  /** Set if one region decides the command's writes. */
+  decided: Decided | undefined;
+  /** For the first statement of a transaction: the collection whose decider it has come to. */
+  anchor: ContainerPath | undefined;
   transaction: OpenTransaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
   snapshot: Pick<Items, 'scan' | 'readMany'> | undefined;
@@ -264,7 +278,7 @@ export class Operation extends Fields {
     const timestamp = seenTimestampOf(this);
     const seen = timestamp === undefined ? 0 : timeOf(timestamp);
     const afterTime = Math.max(this.timeAfter(collection), this.services.clock.isPlausible(seen) ? seen : 0);
-    return { afterTime, ...scope };
+    return this.decided ? { afterTime, ...this.decided.context, ...scope } : { afterTime, ...scope };
   }
 
   /** A timestamp that this node has not issued before. */

@@ -25,6 +25,7 @@ import {
   toTypedText,
   type Value,
 } from './bson/index.ts';
+import { containerIdOf } from './catalog/namespace.ts';
 import { writtenPath } from './catalog/written-path.ts';
 import type { Client } from './client.ts';
 import { execute, isCommandName } from './commands/dispatch.ts';
@@ -35,6 +36,8 @@ import { decoded, runCommand } from './nodes/relay.ts';
 import { payloadOf } from './nodes/relayed-command.ts';
 import { Operation, type Services } from './operation.ts';
 import { asTransient, DocumentTransfer, type RunCommand } from './transfer.ts';
+import { reasonIn } from './write/decided-commands.ts';
+import { claimsValues } from './write/deciding.ts';
 
 export async function runStatement(services: Services, statement: Statement): Promise<StatementResult> {
   const { transfer } = statement;
@@ -44,6 +47,8 @@ export async function runStatement(services: Services, statement: Statement): Pr
   try {
     if (statement.isStored) return { rows: await show([fromItemText(statement.text)]), charge: 0 };
     const run: RunCommand = (command, throughput) => runInDatabase(services, statement, command, throughput);
+    const loaded = transfer?.action === 'write' ? await forwardTransfer(services, statement) : undefined;
+    if (loaded !== undefined) return loaded;
     if (transfer)
       return await runTransfer(
         services.engine,
@@ -53,8 +58,8 @@ export async function runStatement(services: Services, statement: Statement): Pr
       );
     const command = await budget.finish(commandOf(statement));
     const path = writtenPath(new Map(command).set('$db', statement.database));
-    const forwarded =
-      path && (await forwardStatement(services, { api: 'mongo', statement, subject: { path } }));
+    const subject = path && { path, isSerial: reasonIn(services, command, path) !== undefined };
+    const forwarded = subject && (await forwardStatement(services, { api: 'mongo', statement, subject }));
     if (forwarded !== undefined) return forwarded;
     const { reply, charge } = await run(command);
     const failure = reply.documents('writeErrors')?.[0];
@@ -75,6 +80,19 @@ export async function runStatement(services: Services, statement: Statement): Pr
     const position = /at position (\d+)/.exec(error.message)?.[1];
     throw new StatementError(error.message, position === undefined ? undefined : Number(position));
   }
+}
+
+/** A batch of an import or copy may give its documents unique values. It goes to their decider as a whole. */
+async function forwardTransfer(
+  services: Services,
+  statement: Statement,
+): Promise<StatementResult | undefined> {
+  const path = { database: statement.database, container: containerIdOf(statement.container) };
+  const collection = services.catalog.findAny(path);
+  // A measurement is replaced under a filter on its time.
+  const hasConditions = claimsValues(collection) || collection?.timeSeries !== undefined;
+  if (!hasConditions || !services.forwarder?.decidesConditions(path)) return undefined;
+  return forwardStatement(services, { api: 'mongo', statement, subject: { path, isSerial: true } });
 }
 
 async function runInDatabase(

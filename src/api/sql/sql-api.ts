@@ -27,7 +27,7 @@ import { ActivityIds } from './http/activity-ids.ts';
 import { type AccountKeys, Authentication, bearerTokenOf } from './http/authentication.ts';
 import { isBriefOutage, retriedAs } from './http/brief-outages.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
-import { failureResponse, refusalResponse } from './http/failure.ts';
+import { failureResponse, headOfFailure, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
 import { redirecting } from './http/refusal.ts';
 import { withReplicaHeaders } from './http/replica-headers.ts';
@@ -99,7 +99,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       if (route === undefined) throw unknownRoute(request);
       const grant = token !== undefined ? 'all' : authentication.check(request, route);
       const isProvider = token !== undefined && access?.isProviderToken(token) === true;
-      const exchange = {
+      const exchange: Exchange = {
         service: isProvider ? providerService : service,
         request: withTextBody(request),
         route,
@@ -118,7 +118,10 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
       if (!(answer instanceof Promise)) return conclude(exchange, answer);
       return answer.then(
         (response) => conclude(exchange, response),
-        (error: unknown) => conclude(exchange, fail(request, activityId, error)),
+        (error: unknown) => {
+          if (error instanceof DatabaseError) exchange.decidedIn = headOfFailure(error)?.decidedIn;
+          return conclude(exchange, fail(request, activityId, error));
+        },
       );
     } catch (error) {
       const response = fail(request, activityId, error);

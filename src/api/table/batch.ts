@@ -98,7 +98,7 @@ async function runChangeset(exchange: Exchange, parts: readonly Part[]): Promise
     const { table } = (writes[0] as Write).exchange.request;
     exchange.meter.table = table;
     const commit = { table, writes, isTransaction: true };
-    const { charge, stored } = await commitWrites(exchange.context, commit, (at) => {
+    const { charge, stored } = await commitWrites(exchange, commit, (at) => {
       index = at;
     });
     exchange.meter.charge += charge;

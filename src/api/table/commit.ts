@@ -1,7 +1,7 @@
 /** Commits the authorized writes of one request, in the region that decides them. */
 
 import { finish, mapSteps, WORK_PER_TURN } from '../../base/index.ts';
-import type { ItemTransaction, Served } from '../../engine/index.ts';
+import type { Destination, ItemTransaction, PartitionScope, Served } from '../../engine/index.ts';
 import { decodeError, encodeError, type WireError, withYields } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
@@ -9,8 +9,16 @@ import type { ApiContext } from '../protocol/index.ts';
 import { idOf } from './entity.ts';
 import { TableError } from './errors.ts';
 import type { Exchange } from './exchange.ts';
-import { writeScope } from './tables.ts';
-import { decide, readWrite, type Stored, targetOf, type Write, writeResponse } from './writes.ts';
+import { pathOf, writeScope } from './tables.ts';
+import {
+  decide,
+  namesVersion,
+  readWrite,
+  type Stored,
+  targetOf,
+  type Write,
+  writeResponse,
+} from './writes.ts';
 
 /** An entity may have a megabyte, which takes milliseconds to merge. */
 const YIELDING_WRITES_MIN = 8;
@@ -36,12 +44,23 @@ type Answer =
 /** Is told the index of each write before it is decided, so that a failure can name it. */
 type OnWrite = (index: number) => void;
 
-const scopeOf = ({ table, writes }: Commit) => writeScope(table, (writes[0] as PlainWrite).key.partitionKey);
+/** Whether one region decides the writes, even if their table has no home. */
+export function isSerial(
+  { forwarder }: ApiContext,
+  { table, writes }: Omit<Commit, 'isTransaction'>,
+): boolean {
+  return writes.some(namesVersion) && forwarder?.decidesConditions(pathOf(table)) === true;
+}
+
+function scopeOf(context: ApiContext, commit: Commit): PartitionScope {
+  const scope = writeScope(commit.table, (commit.writes[0] as PlainWrite).key.partitionKey);
+  return Object.assign(scope, { isSerial: isSerial(context, commit) });
+}
 
 export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
   const write = readWrite(exchange);
-  const { context, request, meter } = exchange;
-  const { charge, stored } = await commitWrites(context, {
+  const { request, meter } = exchange;
+  const { charge, stored } = await commitWrites(exchange, {
     table: request.table,
     writes: [write],
     isTransaction: false,
@@ -50,18 +69,41 @@ export async function writeEntity(exchange: Exchange): Promise<HttpResponse> {
   return writeResponse(write, stored[0]);
 }
 
-export function commitWrites(context: ApiContext, commit: Commit, onWrite?: OnWrite): Promise<Committed> {
-  const { forwarder } = context;
-  const scope = scopeOf(commit);
-  if (forwarder?.isNeeded(scope) !== true) return commitHere(context, commit, onWrite);
+export function commitWrites(
+  { context, meter }: Exchange,
+  commit: Commit,
+  onWrite?: OnWrite,
+): Promise<Committed> {
+  const { forwarder, engine } = context;
+  const scope = scopeOf(context, commit);
+  const noteDecided = (region: string): void => {
+    if (!scope.isSerial && forwarder?.homeOf(scope.path) === undefined) return;
+    meter.decidedIn = region;
+    context.slowLog?.noteDecided(
+      'table',
+      scope.path,
+      region,
+      scope.isSerial ? 'a write with If-Match' : undefined,
+    );
+  };
+  const commitOwn = (): Promise<Committed> => {
+    noteDecided(engine.region);
+    return commitHere(context, commit, scope, onWrite);
+  };
+  if (forwarder?.isNeeded(scope) !== true) return commitOwn();
   const writes = commit.writes.map(({ kind, key, properties, ifMatch }) => ({
     kind,
     key,
     properties,
     ifMatch,
   }));
-  return forwarder.send<Answer>('table', scope, { ...commit, writes }).then((answer) => {
-    if (answer === undefined) return commitHere(context, commit, onWrite);
+  let decider = '';
+  const onSend = ({ region }: Destination): void => {
+    decider = region;
+  };
+  return forwarder.send<Answer>('table', scope, { ...commit, writes }, { onSend }).then((answer) => {
+    if (answer === undefined) return commitOwn();
+    noteDecided(decider);
     if ('stored' in answer) return answer;
     const { index, error } = answer;
     onWrite?.(index);
@@ -69,11 +111,18 @@ export function commitWrites(context: ApiContext, commit: Commit, onWrite?: OnWr
   });
 }
 
-async function commitHere({ engine }: ApiContext, commit: Commit, onWrite?: OnWrite): Promise<Committed> {
+async function commitHere(
+  { engine }: ApiContext,
+  commit: Commit,
+  scope: PartitionScope,
+  onWrite?: OnWrite,
+): Promise<Committed> {
   const { table, writes, isTransaction } = commit;
   if (!isTransaction) {
     const only = writes[0] as PlainWrite;
-    const result = await engine.items.modify(targetOf(table, only.key), (current) => decide(only, current));
+    const result = await engine.items.modify(targetOf(table, only.key, scope.isSerial), (current) =>
+      decide(only, current),
+    );
     return { charge: result.charge, stored: [result] };
   }
   let stored: Stored[] = [];
@@ -85,16 +134,17 @@ async function commitHere({ engine }: ApiContext, commit: Commit, onWrite?: OnWr
     });
     stored = writes.length < YIELDING_WRITES_MIN ? finish(steps) : withYields(transaction, steps);
   };
-  const { charge } = await engine.items.transact(scopeOf(commit), writeAll);
+  const { charge } = await engine.items.transact(scope, writeAll);
   return { charge, stored };
 }
 
 /** The deciding region's side. */
 export async function serveForwarded(context: ApiContext, commit: Commit): Promise<Served> {
+  const scope = scopeOf(context, commit);
   let index = 0;
   let answer: Answer;
   try {
-    const { charge, stored } = await commitHere(context, commit, (at) => {
+    const { charge, stored } = await commitHere(context, commit, scope, (at) => {
       index = at;
     });
     answer = { charge, stored: stored.map((item) => item && { etag: item.etag, body: item.body }) };
@@ -103,5 +153,5 @@ export async function serveForwarded(context: ApiContext, commit: Commit): Promi
     else if (error instanceof DatabaseError) answer = { index, error: encodeError(error) };
     else throw error;
   }
-  return { answer, places: [scopeOf(commit)] };
+  return { answer, places: [scope] };
 }

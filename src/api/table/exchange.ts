@@ -29,6 +29,7 @@ export interface Meter {
   failedStatus?: number;
   /** Of a write. */
   partitionKey?: string;
+  decidedIn?: string;
   /** Of a read: its filter, and the entities that were loaded and returned. */
   condition?: Condition;
   examined?: number;

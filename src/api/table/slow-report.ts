@@ -72,6 +72,7 @@ function reportOf(
     itemsRead: examined,
     itemsReturned: returned,
     errorCode: meter.failedStatus,
+    decidedIn: meter.decidedIn,
     suggestedIndexes,
   };
 }

@@ -9,6 +9,7 @@ import {
   type StatementResult,
   StatementWriteError,
 } from '../protocol/index.ts';
+import { isSerial } from './commit.ts';
 import { encodeToken } from './continuation.ts';
 import { Entity } from './entity.ts';
 import { checkKey, checkStrictEntity, readProperties } from './entity-reader.ts';
@@ -126,7 +127,10 @@ async function runWrites(context: ApiContext, statement: Statement): Promise<Sta
   const writes = lines.map((line) => readWrite(context, container, kind, line));
   const outcomes = await Promise.allSettled(
     writes.map(async (write) =>
-      engine.items.modify(targetOf(container, write.key), (current) => decide(write, current)),
+      engine.items.modify(
+        targetOf(container, write.key, isSerial(context, { table: container, writes: [write] })),
+        (current) => decide(write, current),
+      ),
     ),
   );
   const rows: string[] = [];

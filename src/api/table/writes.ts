@@ -57,10 +57,15 @@ function ttlMember(properties: Properties): { ttl?: number | undefined } {
   return { ttl: ownTtl({ ttl: Number(numberOf(property)) }) };
 }
 
+/** One region decides a write that depends on an entity's version. */
+export function namesVersion({ ifMatch }: Pick<Write, 'ifMatch'>): boolean {
+  return ifMatch !== undefined && ifMatch !== '*';
+}
+
 export function decide(
   { kind, key, properties, ifMatch }: Omit<Write, 'exchange'>,
   current: Item | undefined,
-  guard: Change['guard'] = ifMatch === undefined || ifMatch === '*' ? undefined : 'condition',
+  guard: Change['guard'] = kind === 'insert' || namesVersion({ ifMatch }) ? 'condition' : undefined,
 ): Change {
   if (kind === 'insert' && current !== undefined) throw new TableError('EntityAlreadyExists');
   if (ifMatch !== undefined) {
@@ -93,6 +98,6 @@ export function writeResponse({ exchange, kind, key }: Write, stored: Stored): H
   return writer.created(request.table, entityLink(request.table, key), members, headers);
 }
 
-export function targetOf(table: string, { partitionKey, rowKey }: EntityKey): ModifyTarget {
-  return Object.assign(writeScope(table, partitionKey), { id: idOf(rowKey) });
+export function targetOf(table: string, { partitionKey, rowKey }: EntityKey, isSerial = false): ModifyTarget {
+  return Object.assign(writeScope(table, partitionKey), { id: idOf(rowKey), isSerial });
 }

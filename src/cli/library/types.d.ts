@@ -158,6 +158,8 @@ export interface Report {
   readonly losingWrites: Rows<{ writes: number }>;
   readonly conditionRaces: Rows<{ writes: number }>;
   readonly strictRefusals: Rows<{ text: string; requests: number }>;
+  /** The requests that one region has decided. In Azure, each would race between several write regions. */
+  readonly decidedWrites: Rows<{ text: string; requests: number }>;
   readonly injectedFaults: Rows<{ text: string; requests: number }>;
   /** Why the figures may be too low. */
   readonly warnings: readonly string[];

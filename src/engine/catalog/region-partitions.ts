@@ -23,7 +23,7 @@ import {
 } from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
 import { redirectTo } from '../routing/redirect.ts';
-import { correctsRaces, replaysUpdates } from './merge-policy.ts';
+import { correctsRaces, decidesConditions, replaysUpdates } from './merge-policy.ts';
 
 /** The policies of a container that its partitions apply. */
 export interface PartitionPolicies {
@@ -271,6 +271,7 @@ function rulesOf(
     replaysUpdates: () => replaysUpdates(directory.state, definition),
     isOnlyRegion: () => directory.state.regions.length === 1,
     correctsRaces: () => correctsRaces(directory.state, definition),
+    decidesConditions: () => decidesConditions(directory.state, directory.state.containers[rid]),
     numberedFromMs: () => directory.state.containers[rid]?.definition.model?.numberedFromMs,
     descent,
   };

@@ -8,11 +8,12 @@ import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts
 import { replay } from '../routing/optimistic-transaction.ts';
 import { transactAsOne } from '../routing/shard-calls.ts';
 import { encodeError, withErrors } from '../routing/wire-error.ts';
+import { RETRY_SHARE } from './deciders.ts';
 import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
 import { unreached } from './forwarder.ts';
 import { describeError } from './forwarding-listener.ts';
 import type { PartitionHolds } from './partition-holds.ts';
-import { positionsOf } from './positions.ts';
+import { lacksWrites, positionsOf, reachPositions } from './positions.ts';
 import type {
   DeciderQuestion,
   ForwardedAttempt,
@@ -59,7 +60,9 @@ async function serve(options: DeciderServerOptions, question: DeciderQuestion): 
   });
   demandDecider(options, request);
   if (question.kind === 'write') return commit(options, question);
-  const { kind, argument } = question;
+  const { kind, argument, after } = question;
+  const leftMs = options.operationTimeoutMs * RETRY_SHARE - (question.elapsedMs ?? 0);
+  if (after !== undefined && !(await reachPositions(options, after, leftMs))) throw lacksWrites(region);
   const answer = await (operations[kind] as Operation)(request, argument);
   if (kind === 'deleteConflict') return { answer, positions: positionsOf(options, [{ path: request.path }]) };
   return {

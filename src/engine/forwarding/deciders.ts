@@ -48,10 +48,7 @@ export function demandHome(state: AccountState, region: string, partition: numbe
 }
 
 export function homeMoved(region: string): DatabaseError {
-  return new DatabaseError(
-    'HomeMoved',
-    `The region '${region}' does not decide this container's writes now.`,
-  );
+  return new DatabaseError('HomeMoved', `The region '${region}' does not decide this write now.`);
 }
 
 export function isHomeMoved(error: unknown): boolean {
@@ -120,10 +117,9 @@ export async function untilDecided<A>(
   }
 }
 
-function handoverMessage({ kind, region, awaited }: Decider): string {
-  const duty = kind === 'serial' ? 'Lightweight transactions are' : "The container's writes are";
+function handoverMessage({ region, awaited }: Decider): string {
   return (
-    `${duty} moving to '${region}', which waits for the writes of '${awaited[0]}'. ` +
+    `The decision of this write is moving to '${region}', which waits for the writes of '${awaited[0]}'. ` +
     'If that region is lost, take it offline.'
   );
 }

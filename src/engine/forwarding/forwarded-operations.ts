@@ -9,7 +9,6 @@
  */
 import { type Decider, deciderOf, demandWriteRole, isGone, takesWrites } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
@@ -19,6 +18,7 @@ import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
 import { modifyBy } from '../models/model-writes.ts';
 import { isReadOperation, type OperationRequest } from '../operations.ts';
 import { overloaded } from '../requests/overload.ts';
+import { ResultError } from '../requests/result-error.ts';
 import { ContendedItems } from '../routing/contended-items.ts';
 import { asParts } from '../routing/joint-calls.ts';
 import { type Attempt, OptimisticTransaction, type Verdict } from '../routing/optimistic-transaction.ts';
@@ -37,7 +37,7 @@ import {
 import { answerOf, type Forwarder } from './forwarder.ts';
 import { Outages } from './outages.ts';
 import type { PartitionHolds } from './partition-holds.ts';
-import { notApplied, type PositionOptions, reachPositions } from './positions.ts';
+import { notApplied, type PositionOptions, positionsOf, reachPositions } from './positions.ts';
 import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './questions.ts';
 
 export interface ForwardingOptions extends PositionOptions {
@@ -79,13 +79,9 @@ export function demandDecider(options: ForwardingOptions, subject: Subject): voi
   const decider = deciderFor(options, subject);
   // A failed condition writes nothing, so only the lease proves that no successor has written since.
   const lacksLease = subject.isSerial === true && gate.kind === 'strong' && !gate.holdsLease();
-  if (
-    decider.kind === 'serial' &&
-    (lacksLease || !decidesNow(decider, region) || !takesWrites(directory.state, region))
-  )
-    throw new DatabaseError('HomeMoved', `The region '${region}' does not run lightweight transactions now.`);
-  demandWriteRole(directory.state, region);
-  if (!decidesNow(decider, region)) throw homeMoved(region);
+  if (decider.kind === 'writer') demandWriteRole(directory.state, region);
+  if (lacksLease || !decidesNow(decider, region) || !takesWrites(directory.state, region))
+    throw homeMoved(region);
 }
 
 /** At Strong every read is linearizable, in any region. */
@@ -173,6 +169,7 @@ export class ForwardedOperations {
         kind,
         request: undated(request),
         argument,
+        ...(request.isSerial === true && !isRead && { after: positionsOf(this.#options, [request]) }),
         revision: directory.state.revision,
         elapsedMs: runtime.monotonicMs() - sinceMs,
       });
@@ -203,8 +200,11 @@ export class ForwardedOperations {
         if (isLeft || !(isRead || request.isForwardable === true)) demandWriteRole(directory.state, region);
         return decider;
       };
-      const attempt = (to: Decider): Promise<A> =>
-        to.region === region ? here(request, argument) : remote(request, argument, to, sinceMs);
+      const attempt = (to: Decider): Promise<A> => {
+        const running =
+          to.region === region ? here(request, argument) : remote(request, argument, to, sinceMs);
+        return isRead || to.kind === 'writer' ? running : namingDecider(running, to.region);
+      };
       return untilDecided(options, { outages: this.#outages, sinceMs, find, attempt });
     };
     return (request, argument) => {
@@ -263,8 +263,19 @@ export class ForwardedOperations {
     const { revision = 0, positions = head === undefined ? [] : [head] } = outcome;
     if (revision > directory.state.revision) await awaitRevision(runtime, directory, revision);
     const isApplied = await reachPositions(this.#options, positions);
-    if (!isApplied && from.kind === 'home') throw notApplied(from.region);
+    if (!isApplied && from.kind !== 'writer') throw notApplied(from.region);
   }
+}
+
+/** A failed condition is a decision too. */
+function namingDecider<A>(running: Promise<A>, decidedIn: string): Promise<A> {
+  return running.then(
+    (answer) => answer && Object.assign(answer, { decidedIn }),
+    (error: unknown) => {
+      if (error instanceof ResultError) Object.assign(error.head, { decidedIn });
+      throw error;
+    },
+  );
 }
 
 /** Monotonic clocks differ between regions. */

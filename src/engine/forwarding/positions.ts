@@ -125,10 +125,15 @@ function coveredOrLate(
   });
 }
 
-/** A reply would break the promise that the client can read what its home has decided. */
+/** The request has had no effect. */
+export function lacksWrites(region: string): DatabaseError {
+  return new DatabaseError('ServiceUnavailable', `The region '${region}' lacks the client's earlier writes.`);
+}
+
+/** A reply would break the promise that the client can read what the other region has decided. */
 export function notApplied(home: string): DatabaseError {
   return new DatabaseError(
     'RequestTimeout',
-    `The writes of the home region '${home}' do not arrive here. This one may have taken effect.`,
+    `The writes of the deciding region '${home}' do not arrive here. This one may have taken effect.`,
   );
 }

@@ -32,6 +32,8 @@ export interface ForwardedOperation {
   readonly kind: WholeName;
   readonly request: OperationRequest;
   readonly argument?: unknown;
+  /** Writes of the sender that the operation must see. */
+  readonly after?: readonly Position[];
   /** Of the sender's account state. */
   readonly revision: number;
   /** How much of its timeout the request has used: monotonic clocks differ between regions. */

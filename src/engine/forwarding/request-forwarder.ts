@@ -9,16 +9,19 @@
 
 import {
   type AccountState,
+  type ContainerRecord,
   clusterVersionOf,
   type Decider,
   deciderOf,
   demandWriteRole,
+  mergesAll,
   regionServing,
   shardNumbers,
 } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { decidesConditions, hasRivalWriters } from '../catalog/merge-policy.ts';
 import type { Engine } from '../engine.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
@@ -27,7 +30,7 @@ import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } fro
 import { answerOf } from './forwarder.ts';
 import type { LongRequests } from './long-requests.ts';
 import { Outages } from './outages.ts';
-import { notApplied } from './positions.ts';
+import { lacksWrites, notApplied } from './positions.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
 import { RegionShards, unlessMissing, unlessRefused } from './region-shards.ts';
@@ -116,6 +119,35 @@ export class RequestForwarder {
     return decider.kind === 'home' ? decider : undefined;
   }
 
+  /** False if every write is local, whatever its container. */
+  get mayDecide(): boolean {
+    return hasRivalWriters(this.#engine.account) || this.hasHomes;
+  }
+
+  /** Whether writes with a condition must be `isSerial`. A missing container follows its database. */
+  decidesConditions(path: ContainerPath): boolean {
+    const { account, resources } = this.#engine;
+    if (this.#own.inbox?.isStrict || !hasRivalWriters(account)) return false;
+    const container = this.#shards.containerAt(path);
+    const database = container ? undefined : unlessMissing(() => resources.databaseOf(path.database));
+    return database?.home !== false && decidesConditions(account, container);
+  }
+
+  /** The container, if it exists and `decidesConditions` holds. */
+  decidingContainer(path: ContainerPath): ContainerRecord | undefined {
+    const { account } = this.#engine;
+    if (this.#own.inbox?.isStrict || !hasRivalWriters(account)) return undefined;
+    const container = this.#shards.containerAt(path);
+    return container && decidesConditions(account, container) ? container : undefined;
+  }
+
+  /** Whether the user has chosen that every write of the container is local. */
+  mergesAll(path: ContainerPath): boolean {
+    const { account } = this.#engine;
+    const container = hasRivalWriters(account) ? this.#shards.containerAt(path) : undefined;
+    return container !== undefined && mergesAll(account, container);
+  }
+
   /** Whether a request must go through `send` before it may run here. */
   isNeeded(subject: Subject): boolean {
     const { account, region } = this.#engine;
@@ -149,7 +181,7 @@ export class RequestForwarder {
       // Where every shard has failed over, each operation finds its own way.
       if (region === engine.region || shard === undefined) return undefined;
       const to = { region, kind, shard };
-      const needs = await this.#needsOf(sending);
+      const needs = await this.#needsOf(subject, sending);
       sending.onSend?.(to);
       const { revision } = engine.account;
       return this.#ask(to, { kind: 'request', api, message, subject, revision, ...needs }, sinceMs, sending);
@@ -214,11 +246,7 @@ export class RequestForwarder {
   listen<M>(api: string, serve: (message: M, lacking: readonly Position[]) => Promise<Served>): void {
     const { region } = this.#engine;
     this.#handlers.set(api, async ({ subject, message, after, waitMs, expected }): Promise<Outcome> => {
-      if (after.length > 0 && !(await this.#shards.reach(after, waitMs)))
-        throw new DatabaseError(
-          'ServiceUnavailable',
-          `The region '${region}' lacks the client's earlier writes.`,
-        );
+      if (after.length > 0 && !(await this.#shards.reach(after, waitMs))) throw lacksWrites(region);
       const lacking = expected === undefined ? [] : await this.#shards.lacking(expected, EXPECTED_WAIT_MS);
       if (subject !== undefined) {
         demandWriteRole(this.#engine.account, region);
@@ -229,7 +257,11 @@ export class RequestForwarder {
     });
   }
 
-  async #needsOf({ after = [], expected }: Sending): Promise<Pick<ForwardedRequest, 'after' | 'expected'>> {
+  /** A request with a condition sees its region's earlier writes, which may have been local. */
+  async #needsOf(subject: Subject, sending: Sending): Promise<Pick<ForwardedRequest, 'after' | 'expected'>> {
+    const { expected, after: read = [] } = sending;
+    const { path, partitionKey, isSerial } = subject;
+    const after = isSerial === true && this.mayDecide ? [{ path, partitionKey }, ...read] : read;
     const of = async (places: readonly Place[]) =>
       places.length === 0 ? [] : this.#shards.positionsOf(places);
     if (expected === undefined || clusterVersionOf(this.#engine.account) < EXPECTED_VERSION)
@@ -246,7 +278,7 @@ export class RequestForwarder {
     const { positions = [] } = outcome;
     // An answer often overtakes its writes, so one that comes at the last moment still waits briefly.
     const leastMs = request.subject?.isLong === true ? timeoutMs : timeoutMs * (1 - RETRY_SHARE);
-    if (!(await this.#shards.reach(positions, Math.max(leftMs(), leastMs))) && to.kind === 'home')
+    if (!(await this.#shards.reach(positions, Math.max(leftMs(), leastMs))) && to.kind !== 'writer')
       throw notApplied(to.region);
     return answerOf(outcome) as A;
   }

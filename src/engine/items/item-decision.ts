@@ -55,7 +55,9 @@ export type Decide = (visible: StoredPut | undefined) => ItemDecision;
 export function decideCreate(handle: ContainerHandle, item: ReadItem, choice: IndexingChoice): Decide {
   return (visible) => {
     requireAbsent(visible);
-    return { status: 201, terms: item.terms, intent: putIntent(handle, item, choice) };
+    // Its client learns that it was the first, so another create of the item is a race.
+    const intent = Object.assign(putIntent(handle, item, choice), { guard: 'condition' as const });
+    return { status: 201, terms: item.terms, intent };
   };
 }
 

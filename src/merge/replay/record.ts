@@ -61,10 +61,12 @@ function stale(history: UpdateHistory): ItemState {
   return { siblings: [], tombstones: [], history: { ...history, isStale: true, isAtRest: false } };
 }
 
-/** Whether no write of which the state has a trace is concurrent with `write`. */
-export function hasSeenItem(write: Stamped, state: ItemState): boolean {
+/** Whether a conditional write meets any concurrent write of the item, or a delete meets another. */
+export function isRace(write: ItemOperation, state: ItemState): boolean {
+  if (!write.isConditional && write.kind !== 'delete') return false;
   const history = state.history ?? emptyHistory(state);
-  return hasSeenAll(write, history, history.steps);
+  if (write.isConditional) return !hasSeenAll(write, history, history.steps);
+  return history.register.tombstones.some(({ deletes }) => deletes.some((dot) => !hasSeen(write, dot)));
 }
 
 /** Whether `write` has seen these steps, and every other write of which the history has a trace. */

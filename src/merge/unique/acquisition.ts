@@ -18,6 +18,8 @@ export interface RaceFacts {
   /** The hidden items that claim a value of the write. */
   readonly hidden: readonly StoredPut[];
   readonly ranksByPolicy: boolean;
+  /** The write gains a value, and one region decides it. */
+  readonly isDecided: boolean;
   readonly isStable: (dot: Dot) => boolean;
 }
 
@@ -55,6 +57,7 @@ export function withRace(own: Acquisition, shown: StoredPut | undefined, facts: 
       beaten: hasNews ? beaten : (race?.beaten ?? []),
       ranksByPolicy,
       searchedKey,
+      ...((facts.isDecided || race?.isDecided) && { isDecided: true }),
     },
   };
 }

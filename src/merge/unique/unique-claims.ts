@@ -48,7 +48,7 @@ export function losingClaims(claims: readonly Claim[]): ReadonlySet<string> {
  * cluster version 3, the holder is a *senior*, and the earlier of two seniors wins. A *winner* was written
  * while a rival was hidden. Items without an acquisition rank as inserts.
  */
-const RANKS = { insert: 0, update: 1, winner: 2, holder: 3, senior: 4 } as const;
+const RANKS = { insert: 0, update: 1, decided: 2, winner: 3, holder: 4, senior: 5 } as const;
 
 function rankOf({ key, put, values }: Claim, byValue: ReadonlyMap<string, readonly Claim[]>): number {
   const [{ acquisition }, dot] = [put, acquiredBy(put)];
@@ -60,6 +60,7 @@ function rankOf({ key, put, values }: Claim, byValue: ReadonlyMap<string, readon
   );
   if (later.length > 0) return later.some((one) => one.acquisition?.race) ? RANKS.senior : RANKS.holder;
   if (rivals.some((rival) => hasBeaten(acquisition, acquiredBy(rival)))) return RANKS.winner;
+  if (acquisition?.race?.isDecided) return RANKS.decided;
   return acquisition?.isInsert === false && !acquisition.race?.ranksByPolicy ? RANKS.update : RANKS.insert;
 }
 

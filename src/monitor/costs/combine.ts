@@ -25,9 +25,9 @@ export function costReportOf(
     parts.flatMap((part) => part.operations),
     ({ operation, shape }) => [operation, shape],
   );
-  const findings = (list: 'refusals' | 'faults'): Finding[] =>
+  const findings = (list: 'refusals' | 'decided' | 'faults'): Finding[] =>
     merged(
-      parts.flatMap((part) => part[list]),
+      parts.flatMap((part) => part[list] ?? []),
       ({ text }) => [text],
     );
   const strictRefusals = findings('refusals');
@@ -48,6 +48,7 @@ export function costReportOf(
     hotKeys: hotKeysOf(parts, operations),
     losingWrites,
     strictRefusals,
+    decidedWrites: findings('decided'),
     injectedFaults: findings('faults'),
     warnings: [
       ...warnings,

@@ -34,6 +34,8 @@ export interface RecordedCosts {
   readonly operations: readonly OperationCosts[];
   readonly keys: readonly KeyCosts[];
   readonly refusals: readonly Finding[];
+  /** Absent from a node of cluster version 3. */
+  readonly decided?: readonly Finding[];
   readonly faults: readonly Finding[];
   readonly paths: readonly PathCosts[];
 }
@@ -87,6 +89,7 @@ export class CostLedger {
   #paths = new PathTally();
   #isPaused = false;
   readonly #refusals = new Map<string, Mutable<Finding>>();
+  readonly #decided = new Map<string, Mutable<Finding>>();
   readonly #faults = new Map<string, Mutable<Finding>>();
 
   /** Calls `describe(true)`, which may plan a query, only once for each shape and revision. */
@@ -116,6 +119,11 @@ export class CostLedger {
     if (!this.#isPaused) count(this.#refusals, api, place, reason);
   }
 
+  /** Counts a request that one region has decided, and that would race in Azure. */
+  noteDecided(api: CostApi, place: CostPlace, reason: string): void {
+    if (!this.#isPaused) count(this.#decided, api, place, reason);
+  }
+
   /** Counts a request that an injected fault has struck. */
   noteFault(api: CostApi, place: CostPlace, text: string): void {
     count(this.#faults, api, place, text);
@@ -136,13 +144,14 @@ export class CostLedger {
       operations: this.#rows.map(({ costs }) => ({ ...costs })),
       keys: this.#keys.hottest(),
       refusals: [...this.#refusals.values()].map((finding) => ({ ...finding })),
+      decided: [...this.#decided.values()].map((finding) => ({ ...finding })),
       faults: [...this.#faults.values()].map((finding) => ({ ...finding })),
       paths: this.#paths.all(),
     };
     if (mode !== 'read') this.#isPaused = mode === 'pause';
     if (mode === 'reset') {
       this.#paths = new PathTally();
-      for (const map of [this.#tree.children, this.#refusals, this.#faults]) map.clear();
+      for (const map of [this.#tree.children, this.#refusals, this.#decided, this.#faults]) map.clear();
       this.#rows.length = 0;
       this.#keys = new KeyTally();
     }

@@ -40,7 +40,7 @@ export interface KeyCosts extends Located {
   readonly requestUnits: number;
 }
 
-/** The requests that `--strict` would refuse for one reason, or that met one kind of injected fault. */
+/** The requests with one reason to be decided or refused by `--strict`, or with one injected fault. */
 export interface Finding extends Located {
   readonly text: string;
   readonly requests: number;
@@ -84,6 +84,8 @@ export interface CostReport {
     readonly home?: string;
   }[];
   readonly strictRefusals: readonly Finding[];
+  /** The requests that one region has decided. In Azure, each would race between several write regions. */
+  readonly decidedWrites: readonly Finding[];
   readonly injectedFaults: readonly Finding[];
   /** Why the figures may be too low. */
   readonly warnings: readonly string[];

@@ -59,6 +59,7 @@ export function reportTables(report: CostReport): ReportTable[] {
       rows: losingWrites.map(({ container, writes }) => [code(container), writes]),
     },
     findingTable('What --strict would refuse', 'Reason', report.strictRefusals),
+    findingTable('Decided writes, which would race in Azure', 'Reason', report.decidedWrites),
     findingTable('Injected faults', 'Fault', report.injectedFaults),
     {
       title: 'Conditions that held in one region only',

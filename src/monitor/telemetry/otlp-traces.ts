@@ -32,6 +32,7 @@ export function openTraces(
         itemsReturned,
         failed,
         errorCode,
+        decidedIn,
       } = facts();
       span.updateName(`${operation} ${container}`.trim()).setAttributes({
         'db.system.name': 'orrery',
@@ -43,6 +44,7 @@ export function openTraces(
         'orrery.api': api,
         'orrery.request_charge': charge,
         'orrery.items_read': itemsRead ?? undefined,
+        'orrery.decided_in': decidedIn,
       });
       if (failed)
         span.setStatus({ code: SpanStatusCode.ERROR }).setAttributes({

@@ -43,6 +43,8 @@ export interface RequestFacts {
   readonly failed: boolean;
   /** Of a failed request: its HTTP status, or the error's number in its API. */
   readonly errorCode?: number | undefined;
+  /** The region that has decided a write; undefined for a local one. */
+  readonly decidedIn?: string | undefined;
 }
 
 export interface Telemetry {

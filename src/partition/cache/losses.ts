@@ -17,7 +17,10 @@ export type OnLoss = (loss: Loss) => void;
 /** Counts what concurrent writes have cost one partition since it was opened. */
 export class Losses {
   readonly counts = Object.fromEntries(DISCARD_CAUSES.map((one) => [one, 0])) as Record<DiscardCause, number>;
-  /** Conditional writes of other regions that found a concurrent write of their item here. */
+  /**
+   * Writes whose client was told that it had won: conditional writes and creates that met a concurrent write
+   * of their item, deletes that met another, and writes that lost a unique value.
+   */
   races = 0;
   readonly #partition: PartitionNumber;
   readonly #onLoss: OnLoss | undefined;
@@ -29,6 +32,7 @@ export class Losses {
 
   report(cause: DiscardCause, key: ItemKey | undefined, dot: Dot | undefined): void {
     this.counts[cause]++;
+    if (cause === 'uniqueKey') this.races++;
     this.#onLoss?.({ partition: this.#partition, cause, key, dot });
   }
 }

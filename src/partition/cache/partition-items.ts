@@ -7,13 +7,13 @@ import {
   EMPTY_ITEM,
   etagOf,
   type Fence,
-  hasSeenItem,
   type Incarnation,
   type ItemOperation,
   type ItemState,
   isFenced,
   isHistoryFull,
   isOlderItem,
+  isRace,
   reportAllWrites,
   reportDiscards,
   type StoredPut,
@@ -236,7 +236,7 @@ export class PartitionItems {
 
   #reportDiscards(before: ItemState, { itemKey, operation }: Change, after: ItemState): void {
     const isReceived = operation.dot.origin !== this.#options.origin;
-    if (operation.isConditional && isReceived && !hasSeenItem(operation, before)) this.losses.races++;
+    if (isReceived && isRace(operation, before)) this.losses.races++;
     if (!isFenced(this.#options.fences(), itemKey, operation.dot))
       reportDiscards(before, operation, after, (cause, dot) => this.losses.report(cause, itemKey, dot));
     else if (operation.kind === 'put' || operation.kind === 'delete')

@@ -89,6 +89,8 @@ export interface PartitionRules {
   readonly isOnlyRegion?: () => boolean;
   /** Whether writes record what gc/corrector.ts needs. Default: they do not. */
   readonly correctsRaces?: () => boolean;
+  /** See ReplayRules. */
+  readonly decidesConditions?: () => boolean;
 }
 
 /** A partition that will take over part of another partition's key range. */

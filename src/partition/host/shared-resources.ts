@@ -129,6 +129,7 @@ export async function loadPartition(
     replaysUpdates,
     isOnlyRegion: rules.isOnlyRegion ?? (() => false),
     correctsRaces: rules.correctsRaces ?? (() => false),
+    decidesConditions: rules.decidesConditions,
     numberedFromMs: rules.numberedFromMs,
     onLoss: options.onLoss,
     vectorViews: {

@@ -17,6 +17,7 @@ import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { ItemDraft } from '../write/item-draft.ts';
+import type { ReplayRules } from '../write/replay-rules.ts';
 import type { UniqueIndex } from '../write/unique-index.ts';
 
 /** A partition's items and their claims. */
@@ -55,7 +56,7 @@ export function hiddenOlderVersion(item: HeldItem | undefined, reader: Reader): 
 }
 
 interface AcquiringWrite {
-  readonly draft: Pick<ItemDraft, 'key' | 'update' | 'previousValues'>;
+  readonly draft: Pick<ItemDraft, 'key' | 'update' | 'previousValues' | 'guard'>;
   readonly put: StoredPut;
   readonly covered: HeldItem | undefined;
 }
@@ -63,9 +64,9 @@ interface AcquiringWrite {
 /** The acquisition of a write of `put` over `covered`; undefined if the container needs none. */
 export function acquisitionIn(
   head: Pick<Put, 'dot' | 'context' | 'time'>,
-  { draft: { key, update, previousValues }, put, covered }: AcquiringWrite,
+  { draft: { key, update, previousValues, guard }, put, covered }: AcquiringWrite,
   items: Claimants,
-  rules: { isOn(): boolean; correctsRaces(): boolean; readonly isStable: (dot: Dot) => boolean },
+  rules: Pick<ReplayRules, 'isOn' | 'correctsRaces' | 'decidesConditions' | 'isStable'>,
 ): Put['acquisition'] {
   const { unique } = items;
   if (unique === undefined) return undefined;
@@ -91,6 +92,7 @@ export function acquisitionIn(
     searchedKey: update?.uniqueKey,
     hidden,
     ranksByPolicy: !rules.isOn(),
+    isDecided: gained.length > 0 && guard !== undefined && rules.decidesConditions(),
     isStable: rules.isStable,
   });
 }

@@ -9,5 +9,7 @@ export interface ReplayRules {
   readonly isOnlyRegion: () => boolean;
   /** See PartitionRules. */
   readonly correctsRaces: () => boolean;
+  /** Whether one region decides the writes that have a guard. */
+  readonly decidesConditions: () => boolean;
   readonly isStable: (dot: Dot) => boolean;
 }

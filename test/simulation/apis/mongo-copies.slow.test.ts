@@ -67,7 +67,7 @@ async function injectFaults({ regions, crash }, isMulti: boolean): Promise<void>
 
 async function play(seed: number, isMulti: boolean): Promise<void> {
   const options = { seed, link: { jitterMs: 15 }, multipleWriteRegions: isMulti };
-  const deployment = await openApiDeployment('mongo', options);
+  const deployment = await openApiDeployment('mongo', { merge: true, ...options });
   const { regions, endpoint } = deployment;
   const random = regions.random.split('clients');
   const pause = (ms: number) => regions.runtime.sleep(ms * (0.5 + random.next()), 'think time');

@@ -16,6 +16,7 @@ async function count(seed: number) {
   let sent = 0;
   const documents = await runApiWorkload(seed, {
     api: 'mongo',
+    merge: true,
     connect: (endpoint) => connectMongo(endpoint),
     setUp: ({ run }) =>
       run({ createIndexes: 'c', indexes: [{ key: { day: 1 }, name: 'day', unique: true, sparse: true }] }),
@@ -59,6 +60,7 @@ async function countAndDelete(seed: number) {
   let sent = 0;
   const documents = await runApiWorkload(seed, {
     api: 'mongo',
+    merge: true,
     connect: (endpoint) => connectMongo(endpoint),
     setUp: ({ run }) => run({ create: 'c' }),
     step: async ({ run }, random) => {

@@ -52,6 +52,7 @@ export class World {
     const world = new World(seed, features, hasHomes);
     world.#deployment = await openApiDeployment(['mongo', 'cassandra', 'gremlin', 'table'], {
       seed,
+      merge: true,
       loadsSeeds: true,
       reportsFailovers: hasHomes,
       // A handover can only go wrong while writes are on their way.

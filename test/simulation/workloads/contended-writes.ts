@@ -155,6 +155,7 @@ export async function playTable(seed: number) {
   let count = 0;
   const entities = await runApiWorkload(seed, {
     api: 'table',
+    merge: true,
     connect: (endpoint) => tableClient(endpoint),
     setUp: ({ send }) => send('POST', '/Tables', { TableName: 'load' }),
     async step({ send }, random, region) {

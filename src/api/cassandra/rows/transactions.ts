@@ -23,8 +23,9 @@ export async function transact(
   { path }: Table,
   key: string,
   body: (transaction: ItemTransaction) => void,
-  isSerial = false,
+  isConditional = false,
 ): Promise<void> {
+  const isSerial = isConditional && request.node.context.forwarder?.mergesAll(path) !== true;
   const scope = { path, partitionKey: [key], isSerial };
   const { charge } = await request.steps.write(() => request.node.context.engine.items.transact(scope, body));
   request.charge += charge;

@@ -30,6 +30,7 @@ import { rightsOf } from '../users/rights.ts';
 import { ROLE_COMMANDS } from '../users/role-commands.ts';
 import { USER_COMMANDS } from '../users/user-commands.ts';
 import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
+import { markIfDecided, onceConfirmed } from '../write/decided-commands.ts';
 import { onceMajorityHolds, onceReplicated, writeConcernOf } from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
@@ -241,12 +242,14 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   checkStableApi(operation, command);
   if (command.access === 'write') operation.requireWriteAccess();
   if (command.isTransactional && isSecondary(services)) checkSecondary(operation, command);
+  markIfDecided(operation);
   applyReadConcern(operation);
   if (command.followsReadPreference) applyMaxStaleness(operation);
   const concern = writeConcernOf(operation);
   if (isSnapshotRead(operation)) return services.sessions.snapshots.run(operation, command);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
   let reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  if (operation.decided !== undefined) reply = onceConfirmed(operation, reply);
   if (operation.readsMajority || name === 'getMore')
     reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done));
   if (concern === undefined) return reply;
@@ -275,6 +278,8 @@ function awaitedWatermarkOf(operation: Operation): { region: RegionRecord; time:
   // The home has all writes of the collection, whichever region the session has used before.
   const written = writtenPath(body);
   if (written !== undefined && services.forwarder?.homeOf(written) !== undefined) return undefined;
+  // A write that the session's region has forwarded has waited for that region's earlier writes.
+  if (written !== undefined && region.name === operation.client.region) return undefined;
   return services.watermarks.hasReached(region, time) ? undefined : { region, time };
 }
 
@@ -344,10 +349,11 @@ function applyReadConcern(operation: Operation): void {
   // As in MongoDB, a transaction gets this guarantee from the write concern of its commit.
   operation.readsMajority =
     level === 'majority' && !operation.body.has('autocommit') && !imitatesAzure(operation.services);
-  const homed = level === 'linearizable' ? namedPath(operation.body) : writtenPath(operation.body);
-  if (homed !== undefined && operation.services.forwarder?.homeOf(homed) !== undefined) {
-    // The home has all writes of the collection, whichever region the session has used before.
-    if (level === 'linearizable') operation.readContext = { isSerial: true };
+  // A decided command reads in its own region, whichever region the session has used before.
+  if (operation.decided !== undefined) return;
+  const read = level === 'linearizable' ? namedPath(operation.body) : undefined;
+  if (read !== undefined && operation.services.forwarder?.homeOf(read) !== undefined) {
+    operation.readContext = { isSerial: true };
     return;
   }
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };

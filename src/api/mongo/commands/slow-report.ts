@@ -38,6 +38,8 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
   if (slowLog === undefined || !REPORTED.has(operation.name)) return;
   const { body, name, work, isAwaiting } = operation.continued ?? operation;
   if (isAwaiting) return;
+  const { decided } = operation;
+  if (decided !== undefined) slowLog.noteDecided('mongo', decided.path, decided.region, decided.reason);
   const isByKey = operation.name === 'find' && work.queries[0]?.plan?.key !== undefined;
   const kind = isByKey ? 'read' : QUERIES.has(operation.name) ? 'query' : 'write';
   if (reply !== undefined && !reply.has('writeErrors'))
@@ -56,6 +58,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     itemsReturned: reply === undefined ? 0 : returnedCount(reply),
     failed: reply === undefined || reply.has('writeErrors'),
     errorCode: errorCodeOf(reply, error),
+    decidedIn: decided?.region,
     suggestedIndexes: isSlow ? [...new Set(queries.flatMap(suggestedIndexes))] : [],
   });
   slowLog.costs?.note(describe, {

@@ -9,6 +9,7 @@ import { compileProjection } from '../projection/index.ts';
 import { type Query, queryOf } from '../query/query.ts';
 import { compileUpdate, type Updater } from '../update/index.ts';
 import type { BlockRules } from '../write/blocks.ts';
+import { reasonOfDelete, reasonOfFindAndModify, reasonOfUpdate } from '../write/deciding.ts';
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { JointSearch, SearchAhead } from '../write/joint-search.ts';
@@ -29,6 +30,14 @@ const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
 const BLOCK_STATEMENTS = { local: 8, remote: 32 };
 /** In a smaller batch, guessing that upserts have no match is not worth its cost if they have one. */
 const GUESSES_MIN = 16;
+
+/** The query of a write. Other regions count its races if `reasonOf` finds that it has a condition. */
+function guardedQuery(operation: Operation, statement: Fields, reasonOf: typeof reasonOfUpdate): Query {
+  const query = queryOf(operation, statement === operation ? 'query' : 'q', statement);
+  if (operation.services.engine.account.regions.length > 1 && reasonOf(statement.body, query.collection))
+    query.guard = 'condition';
+  return query;
+}
 
 function updaterOf(statement: Fields, field: string, { operation, options, matcher }: Query): Updater {
   const update = statement.value(field) ?? statement.missing(field);
@@ -78,7 +87,7 @@ function updateBlocks(operation: Operation, { statements }: WriteBatch<Counts>):
       (namesDocument(body, collection) || (mayGuess && guardOf(body, collection) !== undefined)),
     prepare(body, collection) {
       const statement = new Fields('update.updates', body);
-      const query = queryOf(operation, 'q', statement);
+      const query = guardedQuery(operation, statement, reasonOfUpdate);
       if (query.collection?.record.rid !== collection.record.rid) return undefined;
       const updater = updaterOf(statement, 'u', query);
       if (query.plan?.key !== undefined) return pointWriteOf(query, updater, statement.flag('upsert'));
@@ -93,7 +102,7 @@ function deleteBlocks(operation: Operation): BlockRules<Counts> {
     statementsMax: BLOCK_STATEMENTS,
     isCandidate: namesDocument,
     prepare(body, collection) {
-      const query = queryOf(operation, 'q', new Fields('delete.deletes', body));
+      const query = guardedQuery(operation, new Fields('delete.deletes', body), reasonOfDelete);
       return query.collection?.record.rid === collection.record.rid
         ? pointWriteOf(query, 'delete')
         : undefined;
@@ -112,7 +121,7 @@ async function update(operation: Operation): Promise<Doc> {
   const independence = (body: Doc) => independenceOf(operation, body);
   const execute = async (body: Doc, position: number): Promise<Counts> => {
     const statement = new Fields('update.updates', body);
-    const query = queryOf(operation, 'q', statement);
+    const query = guardedQuery(operation, statement, reasonOfUpdate);
     const updater = updaterOf(statement, 'u', query);
     const isMulti = statement.flag('multi');
     if (isMulti && updater.kind === 'replacement')
@@ -157,7 +166,10 @@ async function remove(operation: Operation): Promise<Doc> {
     const statement = new Fields('delete.deletes', body);
     const isMulti = statement.count('limit') === 0;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position);
-    const deleted = await writeMatches(queryOf(operation, 'q', statement), 'delete', { isMulti, retry }).then(
+    const deleted = await writeMatches(guardedQuery(operation, statement, reasonOfDelete), 'delete', {
+      isMulti,
+      retry,
+    }).then(
       ({ matched }) => matched,
       (error: unknown) => earlierAttempt(error).writeCount,
     );
@@ -175,7 +187,7 @@ async function findAndModify(operation: Operation): Promise<Doc> {
     throw new MongoError('FailedToParse', 'Either an update or remove=true must be specified');
   if (isRemove && (isUpsert || returnsNew))
     throw new MongoError('FailedToParse', 'Cannot specify remove=true with upsert=true or new=true');
-  const query = queryOf(operation, 'query');
+  const query = guardedQuery(operation, operation, reasonOfFindAndModify);
   const fields = operation.document('fields');
   const project = fields?.size ? compileProjection(fields, query.options.context, query.matcher) : undefined;
   const replyOf = (before: Doc | undefined, after: Doc | undefined): Doc => {

@@ -1,24 +1,26 @@
 /**
- * Runs a command that writes to a collection with a home in that region.
+ * Runs a command in its collection's home, or in the decider if it has a condition.
  *
- * A transaction runs in the home of its first statement's collection, or in the one that its last attempt has
- * met (session/next-attempts.ts). The session's node here remembers where it has begun, and sends its later
+ * A transaction runs where its first statement's collection is decided, or where its last attempt was
+ * sent (session/next-attempts.ts). The session's node here remembers where it has begun, and sends its later
  * commands, its cursors' included, to the same place.
  */
 
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
-import type { Place, Position, RequestForwarder, Served } from '../../../engine/index.ts';
+import type { ContainerPath, Place, Position, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
-import { type Doc, doc, MongoError, toNumber } from '../bson/index.ts';
+import { type Doc, decodeDocument, doc, MongoError, toNumber } from '../bson/index.ts';
 import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
-import { type Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
+import { Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
+import { noteInProfile } from '../profiler/profile-entries.ts';
 import type { Advice } from '../session/next-attempts.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
+import { reasonIn } from '../write/decided-commands.ts';
 import { readPaths } from './read-paths.ts';
 import {
   answerOf,
@@ -37,12 +39,16 @@ export interface ForwardedCommand {
   readonly client: Client;
   /** The sender's cluster time. The command's writes follow it. */
   readonly time?: HybridTime;
+  /** See `Operation.anchor`. */
+  readonly anchor?: ContainerPath | undefined;
 }
 
 interface Answer extends RunAnswer {
   /** The home's cluster time. */
   readonly time: HybridTime;
   readonly advice?: Advice | undefined;
+  /** Absent for a statement of a transaction, and from a region of cluster version 3. */
+  readonly decidedIn?: string | undefined;
 }
 
 /** These would make the driver take the region that it talks to for a secondary. */
@@ -59,12 +65,14 @@ const MAX_TIME_MS_MAX = 2 ** 31 - 1;
 export function runInItsRegion(request: Request): Promise<Reply> {
   const { services, client, command } = request;
   const { forwarder, forwardedTransactions } = services;
-  const mayLeave = forwarder !== undefined && (forwarder.hasHomes || forwardedTransactions.size > 0);
+  const mayLeave = forwarder !== undefined && (forwarder.mayDecide || forwardedTransactions.size > 0);
   if (!mayLeave || !isSignedIn(services, client)) return runHere(request);
   const sending = forward(forwarder, request);
   if (sending === undefined) return runUnlessParked(request);
   const { watermarks } = services;
   watermarks.hold(request);
+  const isProfiled = services.activity.profiler.settingsOf(String(command.get('$db')))?.level;
+  const profiled = isProfiled ? new Operation(services, client, command) : undefined;
   return inTime(request, sending).then<Reply, Reply>(
     (answer) => {
       watermarks.release(request);
@@ -79,6 +87,10 @@ export function runInItsRegion(request: Request): Promise<Reply> {
         services.nextAttempts.note(session, txnNumber, answer.advice, services.runtime.nowMs());
       }
       const reply = replyOf(answer, client);
+      if (profiled !== undefined) {
+        profiled.charge = answer.lastRequest?.charge ?? 0;
+        noteInProfile(profiled, decodeDocument(answer.reply), answer.decidedIn);
+      }
       // The command may have created its collection.
       return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
     },
@@ -120,12 +132,17 @@ function runHere({ services, client, command }: Request, onBegin?: (begun: Opera
 }
 
 /** The name of a parked collection leads to no home, so a command finds its region once the name is back. */
+function parkedPathOf({ services: { catalog }, command }: Request): ContainerPath | undefined {
+  const mayHideHome = catalog.parked.some(({ collection }) => collection.record.home !== undefined);
+  const path = mayHideHome ? (writtenPath(command) ?? namedPath(command)) : undefined;
+  return path !== undefined && catalog.isParked(path) ? path : undefined;
+}
+
 function runUnlessParked(request: Request): Promise<Reply> {
   const { services, command } = request;
   const { catalog, runtime } = services;
-  const mayHideHome = catalog.parked.some(({ collection }) => collection.record.home !== undefined);
-  const path = mayHideHome ? (writtenPath(command) ?? namedPath(command)) : undefined;
-  if (path === undefined || !catalog.isParked(path)) return runHere(request);
+  const path = parkedPathOf(request);
+  if (path === undefined) return runHere(request);
   const polling = { pollMs: PARKED_POLL_MS, timeoutMs: toNumber(command.get('maxTimeMS')) || Infinity };
   return waitUntil(runtime, () => !catalog.isParked(path), polling).then<Reply>((isBack) =>
     isBack ? runInItsRegion(request) : errorReply(timeIsOver(), services, command),
@@ -153,12 +170,16 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   if (transactions.size > 0) for (const id of endedSessions(request)) abort(forwarder, request, id);
 
   const isStart = isTransaction && command.has('startTransaction');
-  if ((isTransaction && !isStart) || isSecondary(services)) return undefined;
+  if ((isTransaction && !isStart) || isSecondary(services) || parkedPathOf(request)) return undefined;
   const first = isStart ? namedPath(command) : writtenPath(command);
   const advice = isStart && first ? services.nextAttempts.begin(session, txnNumber, first) : undefined;
   const path = advice?.decided ?? first;
-  const subject = path && { path, isLong: isStart || mayWriteMany(command) };
-  if (subject === undefined || !forwarder.isNeeded(subject)) return undefined;
+  if (path === undefined) return undefined;
+  const isSerial = isStart
+    ? forwarder.decidesConditions(path)
+    : reasonIn(services, command, path) !== undefined;
+  const subject = { path, isSerial, isLong: isStart || mayWriteMany(command) };
+  if (!forwarder.isNeeded(subject)) return undefined;
   if (command.has('txnNumber'))
     services.sessions.noteForwarded(services, sessionOf(command.get('lsid')) ?? '');
   const begun = {
@@ -170,7 +191,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   };
   const endMs = services.runtime.monotonicMs() + timeoutMs;
   const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
-  const sending = forwarder.send<Answer>('mongo', subject, messageOf(request), {
+  const message = { ...messageOf(request), ...(advice?.decided && { anchor: advice.decided }) };
+  const sending = forwarder.send<Answer>('mongo', subject, message, {
     timeoutMs,
     // A pipeline or transaction must find what its client has just written. Later statements may read
     // anything.
@@ -220,7 +242,7 @@ function abort(forwarder: RequestForwarder, request: Request, session: string): 
 /** The home's side. */
 export async function serveForwarded(
   services: Services,
-  { payload, client, time = 0 }: ForwardedCommand,
+  { payload, client, anchor, time = 0 }: ForwardedCommand,
   lacking: readonly Position[],
 ): Promise<Served> {
   services.clock.observe(time);
@@ -229,12 +251,18 @@ export async function serveForwarded(
   let reply = await runHere({ services, client, command, payload }, (begun) => {
     operation = begun;
     begun.lacking = lacking;
+    begun.anchor = anchor;
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))
     reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);
   const session = command.has('autocommit') ? sessionOf(command.get('lsid')) : undefined;
   const advice = session === undefined ? undefined : services.nextAttempts.take(session);
-  const answer: Answer = { time: services.clock.now, advice, ...answerOf(reply, client) };
+  const answer: Answer = {
+    time: services.clock.now,
+    advice,
+    decidedIn: operation?.decided?.region,
+    ...answerOf(reply, client),
+  };
   return { answer, places: placesOf(command, reply, operation) };
 }
 

@@ -9,13 +9,15 @@ import type { QueryRecord } from '../query/read-work.ts';
 import { filterOf, type ProfileSettings } from './profiler.ts';
 
 /** `reply` may be an error. */
-export function noteInProfile(operation: Operation, reply: Doc): void {
+export function noteInProfile(operation: Operation, reply: Doc, decidedIn = operation.decided?.region): void {
   const { services, database, name } = operation;
   const settings = services.activity.profiler.settingsOf(database);
   if (settings === undefined || settings.level === 0 || name === 'profile') return;
   const millis = Math.floor(services.runtime.monotonicMs() - operation.arrivedMs);
   try {
-    for (const entry of selected(operation, settings, millis, () => entriesOf(operation, reply, millis)))
+    for (const entry of selected(operation, settings, millis, () =>
+      entriesOf(operation, reply, millis, decidedIn),
+    ))
       services.activity.profiler.add(database, encodeDocument(entry));
   } catch (error) {
     // The filter's `$expr` may fail, or the entry may be nested too deeply. The command has taken effect by
@@ -43,7 +45,7 @@ function selected(
 }
 
 /** As in MongoDB, each statement of an `update` or `delete` has an entry, and an `insert` has one in all. */
-function entriesOf(operation: Operation, reply: Doc, millis: number): Doc[] {
+function entriesOf(operation: Operation, reply: Doc, millis: number, decidedIn: string | undefined): Doc[] {
   const { client, database, body, continued } = operation;
   const kind = kindOf(operation);
   const given = kind === 'update' || kind === 'delete' ? body.get(`${kind}s`) : undefined;
@@ -60,6 +62,7 @@ function entriesOf(operation: Operation, reply: Doc, millis: number): Doc[] {
       // The statements of one command run together, so their work is not known one by one.
       ...(statements.length === 1 && !reply.has('code') && workOf(operation, reply)),
       ...(reply.has('code') && failureOf(reply)),
+      decidedIn,
       protocol: 'op_msg',
       millis,
       ts: new DateTime(Math.floor(operation.services.runtime.nowMs())),

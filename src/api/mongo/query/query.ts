@@ -5,7 +5,13 @@
  * statistics.
  */
 import { type JsonObject, LARGE_TEXT_BYTES } from '../../../base/index.ts';
-import { mapScanPage, type ScanRequest, type ScanResult, type SortedRequest } from '../../../engine/index.ts';
+import {
+  type Guard,
+  mapScanPage,
+  type ScanRequest,
+  type ScanResult,
+  type SortedRequest,
+} from '../../../engine/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { type Doc, fromItem, fromProperties, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
@@ -62,6 +68,8 @@ export class Query {
   readonly matcher: Matcher;
   readonly plan: Plan | undefined;
   readonly stats = new QueryStats();
+  /** Set if the query belongs to a write with a condition, and several regions could race for it. */
+  guard: Guard | undefined;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
     const { filter, context } = options;

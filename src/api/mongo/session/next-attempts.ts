@@ -46,6 +46,12 @@ export class NextAttempts {
     return known.advice;
   }
 
+  /** The collection whose decider the session's transaction has come to, if that is this region. */
+  decidedOf(session: string, txnNumber: number): ContainerPath | undefined {
+    const known = this.#bySession.get(session);
+    return known?.txnNumber === txnNumber ? known.advice.decided : undefined;
+  }
+
   /** Forgets the session's advice, and returns it. */
   take(session: string): Advice | undefined {
     const known = this.#bySession.get(session);

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { NextAttempts } from './next-attempts.ts';
 import { Transaction } from './transaction.ts';
 
 const tooLarge = expect.objectContaining({ code: 257 });
@@ -9,6 +10,7 @@ function begin(memory) {
     engine: { account: {} },
     runtime: { uuid: () => 'id' },
     catalog: { seenBy: () => undefined },
+    nextAttempts: new NextAttempts(),
     provisionals: { ownerOf: (id) => id, running: new Set() },
   };
   const operation = { startedMs: 0, body: new Map(), services, nested: () => undefined };

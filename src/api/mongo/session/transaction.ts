@@ -22,6 +22,8 @@ import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
+import { markDecided } from '../write/decided-commands.ts';
+import { TRANSACTION } from '../write/deciding.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
@@ -79,6 +81,10 @@ export class Transaction implements OpenTransaction {
   readonly #advise: (advice: Omit<Advice, 'first'>) => void;
   /** Whether it writes to a collection whose home is this region. */
   #isAtHome = false;
+  /** Whether it has come here for a collection's home. It then writes to other collections here too. */
+  readonly #isAnchored: boolean;
+  /** The first collection that it writes to as the decider or as the home. */
+  #decided: { readonly path: ContainerPath; readonly isSerial: boolean } | undefined;
   /** See `Operation.lacking`. The snapshot may lack these writes. */
   #lacking: readonly Position[];
   /** Reads wait for it, because it moves their snapshot. */
@@ -110,6 +116,10 @@ export class Transaction implements OpenTransaction {
     });
     const path = namedPath(operation.body);
     this.#running = path && services.forwarder?.longRequests.begin(path);
+    const anchor =
+      operation.anchor ?? services.nextAttempts.decidedOf(commit.session, commit.sequence) ?? path;
+    const home = anchor && services.forwarder?.homeOf(anchor);
+    this.#isAnchored = home !== undefined && decidesNow(home, services.engine.region);
     this.#advise = (advice) => {
       const { nextAttempts, runtime } = services;
       if (path)
@@ -122,6 +132,8 @@ export class Transaction implements OpenTransaction {
     const isCommit = operation.name === 'commitTransaction';
     this.#statement = operation;
     operation.transaction = this;
+    const decided = isCommit && this.hasWritten() ? this.#decided : undefined;
+    if (decided) markDecided(operation, decided.path, decided.isSerial ? TRANSACTION : undefined);
     operation.services = isCommit ? admitted(operation.services, this.#admission) : this.creations.services;
   }
 
@@ -216,11 +228,16 @@ export class Transaction implements OpenTransaction {
   }
 
   /** Sends the transaction's next attempt to the collection's home, unless it needs this region too. */
-  #requireHome({ services: { forwarder, engine, catalog } }: Operation, path: ContainerPath): void {
+  #requireHome(operation: Operation, path: ContainerPath): void {
+    const { forwarder, engine, catalog } = operation.services;
     const home = forwarder?.homeOf(path);
-    if (home === undefined) return;
+    if (home === undefined) {
+      this.#requireDecider(operation, path);
+      return;
+    }
     if (decidesNow(home, engine.region)) {
       this.#isAtHome = true;
+      this.#decided ??= { path, isSerial: false };
       return;
     }
     // After a move, the other collections may have the same home again.
@@ -230,6 +247,21 @@ export class Transaction implements OpenTransaction {
     if (this.#isAtHome && !hasMoved) throw new MongoError('OperationNotSupportedInTransaction', message);
     this.#advise({ decided: path, awaited: [path] });
     throw new MongoError('WriteConflict', `${message} Retry it in this session, and it runs there.`);
+  }
+
+  /** Sends the next attempt to the decider, unless the collection merges or a home keeps it here. */
+  #requireDecider({ services: { forwarder } }: Operation, path: ContainerPath): void {
+    if (forwarder?.decidesConditions(path) !== true) return;
+    if (!forwarder.isNeeded({ path, isSerial: true })) {
+      if (this.#decided?.isSerial !== true) this.#decided = { path, isSerial: true };
+    } else if (!this.#isAnchored && !this.#isAtHome) {
+      this.#advise({ decided: path, awaited: [path] });
+      const name = `${path.database}.${path.container}`;
+      throw new MongoError(
+        'WriteConflict',
+        `Another region decides transactions on '${name}'. Retry in this session, and it runs there.`,
+      );
+    }
   }
 
   async #stage({ services: { engine, runtime } }: Operation, write: Write, isNew = false): Promise<void> {

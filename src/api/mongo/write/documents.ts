@@ -284,15 +284,14 @@ export function insertDocument(
   operation: Operation,
   collection: Collection,
   document: Doc,
-  retry?: RetryableStatement,
+  options: Pick<ModifyOptions, 'retry' | 'guard' | 'isNew'> = {},
   operators?: Pick<NewVersion, 'edits' | 'program'>,
-  isNew = false,
 ): Promise<void> {
   const decide = (current: Doc | undefined): Decision => {
     if (current !== undefined) throw duplicateKey(collection, document);
     return { document, ...operators };
   };
-  return modifyDocument(operation, collection, collection.keyOf(document), decide, { retry, isNew });
+  return modifyDocument(operation, collection, collection.keyOf(document), decide, options);
 }
 
 /** Inserts within an engine transaction. */

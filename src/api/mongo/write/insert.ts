@@ -35,7 +35,10 @@ export async function insert(operation: Operation): Promise<Doc> {
     const retry = RetryableStatement.of(operation, position);
     try {
       if (isSearched(given)) await retry?.claimFirstAttempt(collection);
-      await insertDocument(operation, collection, asInserted(operation, given), retry);
+      await insertDocument(operation, collection, asInserted(operation, given), {
+        retry,
+        guard: 'condition',
+      });
     } catch (error) {
       // The record of an `OrderedInsert` stands for later documents too.
       for (const inserted of decodePositions(position, earlierAttempt(error))) batch.results.set(inserted);
@@ -57,7 +60,7 @@ export async function insert(operation: Operation): Promise<Doc> {
       return {
         key: collection.keyOf(document),
         document,
-        change: putOf(operation, collection, { document }),
+        change: insertOf(operation, collection, document),
       };
     };
     await new OrderedInsert(operation, collection, batch, prepare).run();
@@ -72,11 +75,16 @@ export async function insert(operation: Operation): Promise<Doc> {
   return batch.reply(doc({ n: batch.results.size }));
 }
 
+/** The client learns that it was the first with its `_id`, so an insert is a write with a condition. */
+function insertOf(operation: Operation, collection: Collection, document: Doc): Insertion['change'] {
+  return putOf(operation, collection, { document }, undefined, 'condition');
+}
+
 function pointInsertOf(operation: Operation, collection: Collection, given: Doc): PointWrite<void> {
   const document = asInserted(operation, given);
   const decide: PointWrite<void>['decide'] = (body) => {
     if (body !== undefined) throw duplicateKey(collection, document);
-    return { change: putOf(operation, collection, { document }), document, result: undefined };
+    return { change: insertOf(operation, collection, document), document, result: undefined };
   };
   return { key: collection.keyOf(document), decide: (body) => ifQuick(operation.evaluator, decide, body) };
 }

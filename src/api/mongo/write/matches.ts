@@ -1,6 +1,5 @@
 /** Updates and deletes: find candidates, then test the filter again inside each atomic write. */
 
-import type { Guard } from '../../../engine/index.ts';
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
@@ -46,11 +45,10 @@ export async function writeMatches(
   updater: Updater | 'delete' | 'expire',
   { isMulti, sort, retry, readsDeleted, duplicate }: Selection,
 ): Promise<WriteOutcome> {
-  const { operation, collection, matcher, plan } = query;
+  const { operation, collection, matcher, plan, guard } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
   if (collection === undefined) return outcome;
   const decoder = typeof updater === 'string' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
-  const guard = conditionOf(query);
   const write = async (key: DocumentKey) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
@@ -93,13 +91,6 @@ export async function writeMatches(
 function namesOneId(filter: Doc): boolean {
   const id = filter.get('_id');
   return id !== undefined && !(id instanceof Map) && !(id instanceof Regex);
-}
-
-/** A filter on anything but the document's key is a condition, which only this region checks. */
-export function conditionOf({ collection, options }: Query): Guard | undefined {
-  for (const field of options.filter.keys())
-    if (field !== '_id' && field !== collection?.shardKey && field !== '$comment') return 'condition';
-  return undefined;
 }
 
 export function decisionOf(
@@ -187,11 +178,19 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
       options.filter,
     );
     const operators = described instanceof Promise ? await described : described;
-    await insertDocument(operation, collection, after, selection.retry, operators, isAbsent && hasNewId);
+    const { guard } = query;
+    await insertDocument(
+      operation,
+      collection,
+      after,
+      { retry: selection.retry, guard, isNew: isAbsent && hasNewId },
+      operators,
+    );
     return { ...outcome, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;
-    const retried = await writeMatches(new Query(operation, collection, options), updater, {
+    const again = Object.assign(new Query(operation, collection, options), { guard: query.guard });
+    const retried = await writeMatches(again, updater, {
       ...selection,
       duplicate: collection.keyOf(after),
     });

@@ -17,7 +17,7 @@ import type { Effect, PointWrite } from './blocks.ts';
 import { changeOf, putOf, withId } from './documents.ts';
 import { duplicateKey } from './duplicate-key.ts';
 import { isEquality, namesId } from './independence.ts';
-import { conditionOf, decisionOf } from './matches.ts';
+import { decisionOf } from './matches.ts';
 import { upsertOperators } from './merge-edits.ts';
 import { ifQuick } from './slow-decision.ts';
 
@@ -62,10 +62,10 @@ export function pointWriteOf(
       return insertionOf(query, collection, updater, document);
     }
     if (updater === 'delete')
-      return { change: { kind: 'delete', guard: conditionOf(query) }, result: { matched: 1, modified: 1 } };
+      return { change: { kind: 'delete', guard: query.guard }, result: { matched: 1, modified: 1 } };
     const update = updater.apply(current);
     if (collection.shardKey !== undefined && !hasKey(collection, update.doc, key)) return undefined;
-    const change = changeOf(operation, collection, decisionOf(query, update), current, conditionOf(query));
+    const change = changeOf(operation, collection, decisionOf(query, update), current, query.guard);
     return { change, document: update.doc, result: { matched: 1, modified: Number(update.isModified) } };
   };
   return { key, decide: (body) => ifQuick(operation.evaluator, decide, body) };
@@ -114,14 +114,14 @@ function upserted({ operation, options }: Query, updater: Updater): Doc {
 }
 
 function insertionOf(
-  { operation, options }: Query,
+  { operation, options, guard }: Query,
   collection: Collection,
   updater: Updater,
   document: Doc,
 ): Effect<Counts> {
   const operators = upsertOperators(operation, options.filter, collection, updater, document);
   return {
-    change: putOf(operation, collection, { document, ...operators }),
+    change: putOf(operation, collection, { document, ...operators }, undefined, guard),
     document,
     result: { matched: 0, modified: 0, upsertedId: document.get('_id') },
     recorded: describeUpsert(undefined, document),

@@ -9,6 +9,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
 import { addRequestId } from '../http/request-id.ts';
 import { dataHeaders } from '../http/response.ts';
+import { markIfDecided } from './deciding.ts';
 
 /** The limit on the request's body. */
 const BATCH_BYTES_MAX = 2 * 1024 * 1024;
@@ -45,6 +46,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   };
   addContext(request, batch);
   addRequestId(exchange, batch);
+  markIfDecided(exchange, batch, batch.operations);
   const answer = await service.engine.items.batch(batch);
   exchange.failedStatuses = failedStatusesOf(answer.results);
   const body = resultsBody(request, operations, answer.results);

@@ -23,7 +23,7 @@ import {
 } from '../http/request-headers.ts';
 import { commonHeaders, dataHeaders } from '../http/response.ts';
 import { handleAtomicBatch } from './atomic-batch-handler.ts';
-import type { Bulk, Outcome } from './bulk-operations.ts';
+import { type Bulk, type Outcome, reasonsToDecide } from './bulk-operations.ts';
 import { runInItsRegion } from './forwarded-bulk.ts';
 
 /**
@@ -51,6 +51,7 @@ export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
     demandWriteRole(service.engine.account, service.engine.region);
     scope.isForwardable = true;
   }
+  exchange.reasonToDecide = reasonsToDecide({ service, scope }, operations).find(Boolean);
   const done = runInItsRegion(service, { scope, headers, operations }).catch((error: unknown): Outcome[] => {
     if (!isBriefOutage(request, error)) throw error;
     return operations.map(() => ({ error, head: undefined }));
@@ -90,9 +91,11 @@ function bulkResponse(
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();
   let charge = 0;
+  let decidedIn: string | undefined;
   for (const outcome of outcomes) {
     charge += chargeOf(outcome);
     const head = positionOf(outcome);
+    decidedIn ??= head?.decidedIn;
     // Another region may have answered a read, so no single session token need cover all the others.
     if (head !== undefined) tokens.add(head.sessionToken);
     if (head !== undefined && head.lsn >= (heads.get(head.rangeId)?.lsn ?? 0)) heads.set(head.rangeId, head);
@@ -101,7 +104,7 @@ function bulkResponse(
   const [first] = heads.values();
   if (first === undefined) return { status, headers: commonHeaders(exchange, charge), body };
   const sessionToken = joinSessionTokens(tokens);
-  const headers = dataHeaders(exchange, { ...first, charge, sessionToken });
+  const headers = dataHeaders(exchange, { ...first, charge, sessionToken, decidedIn });
   return { status, headers, body };
 }
 

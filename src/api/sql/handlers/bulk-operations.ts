@@ -1,6 +1,9 @@
 /**
  * Runs the operations of a bulk request. The writes to one partition go to the engine in one call, which
  * `engine/items/item-bulk.ts` serves. Reads, repeated items, and the writes that the engine defers run alone.
+ *
+ * A client packs unrelated writes into one request. So only those with a condition go to the region that
+ * decides them, and the others neither wait for that region nor fail with it.
  */
 import {
   type BulkWrite,
@@ -18,6 +21,7 @@ import { CooperativeScheduler } from '../../../runtime/index.ts';
 import { type BatchOperation, optionsOf } from '../http/batch-body.ts';
 import type { Service } from '../http/exchange.ts';
 import { headOfFailure } from '../http/failure.ts';
+import { decidedKeysOf, reasonToDecide } from './deciding.ts';
 
 export type Outcome =
   | { readonly answer: ItemResult }
@@ -41,6 +45,7 @@ export interface Bulk {
 interface Planned {
   readonly place: number;
   readonly operation: BatchOperation;
+  readonly isSerial: boolean;
   /** Equal for all operations that may address the same item. */
   readonly item: string | undefined;
   /** Undefined if the operation must run alone. */
@@ -54,6 +59,18 @@ const OPERATION_BYTES = 1_024;
 
 const KINDS = { Create: 'create', Upsert: 'upsert', Replace: 'replace', Patch: 'patch' } as const;
 
+/** For each operation: why one region decides it, or undefined if it is local. */
+export function reasonsToDecide(
+  { service, scope }: Pick<Bulk, 'service' | 'scope'>,
+  operations: readonly BatchOperation[],
+): (string | undefined)[] {
+  const keys = decidedKeysOf(service, scope.path);
+  return operations.map(({ type, ifMatch, resourceBody: body }) => {
+    if (keys === undefined || type === 'Read') return undefined;
+    return reasonToDecide({ kind: type === 'Delete' ? 'delete' : KINDS[type], ifMatch, body }, keys);
+  });
+}
+
 /** An operation that has not begun because of `isOvertaken` has no outcome. */
 export function runBulk(bulk: Bulk, operations: readonly BatchOperation[]): Promise<(Outcome | undefined)[]> {
   return bulk.headers.goesOn ? runTogether(bulk, operations) : runUntilFailure(bulk, operations);
@@ -62,6 +79,21 @@ export function runBulk(bulk: Bulk, operations: readonly BatchOperation[]): Prom
 /** Runs the operations concurrently, so that they share syncs. Those on the same item keep their order. */
 async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
   const planned = plan(bulk, operations);
+  const waiting = new Set<string | undefined>();
+  const [decided, local] = [[] as Planned[], [] as Planned[]];
+  // A write waits for a decided one before it on its item. A decided write sees the local ones before it.
+  for (const one of planned) {
+    if (one.isSerial) waiting.add(one.item);
+    (waiting.has(one.item) ? decided : local).push(one);
+  }
+  const outcomes: Outcome[] = [];
+  const running = runGroups(bulk, local, outcomes);
+  if (local.some(({ item }) => waiting.has(item))) await running;
+  await Promise.all([running, decided.length > 0 && runGroups(bulk, decided, outcomes)]);
+  return outcomes;
+}
+
+async function runGroups(bulk: Bulk, planned: readonly Planned[], outcomes: Outcome[]): Promise<void> {
   const [groups, items] = [new Map<number, Planned[]>(), new Set<string | undefined>()];
   for (const one of planned) {
     if (one.shared !== undefined && !items.has(one.item)) {
@@ -71,22 +103,20 @@ async function runTogether(bulk: Bulk, operations: readonly BatchOperation[]): P
     }
     items.add(one.item);
   }
-  const outcomes: Outcome[] = [];
   await Promise.all([...groups.values()].map((group) => runShared(bulk, group, outcomes, false)));
   const rest = planned.filter(({ place }) => outcomes[place] === undefined);
   await runEachAlone(bulk, rest, outcomes);
-  return outcomes;
 }
 
 /** Runs the operations in their order. Neighbouring writes to one partition share a call. */
 async function runUntilFailure(bulk: Bulk, operations: readonly BatchOperation[]): Promise<Outcome[]> {
   const planned = plan(bulk, operations);
   const outcomes: Outcome[] = [];
-  for (const { place, operation } of planned) {
+  for (const { place, operation, isSerial } of planned) {
     if (outcomes[place] === undefined && !bulk.isOvertaken())
       await runShared(bulk, leadingGroup(planned.slice(place)), outcomes, true);
     if (outcomes[place] === undefined && bulk.isOvertaken()) return outcomes;
-    const outcome = outcomes[place] ?? (await runAlone(bulk, operation));
+    const outcome = outcomes[place] ?? (await runAlone(bulk, operation, isSerial));
     outcomes[place] = outcome;
     if (outcome !== 'skipped' && 'error' in outcome) break;
   }
@@ -96,8 +126,11 @@ async function runUntilFailure(bulk: Bulk, operations: readonly BatchOperation[]
 function leadingGroup(planned: readonly Planned[]): readonly Planned[] {
   const [partition, items] = [planned[0]?.shared?.partition, new Set<string | undefined>()];
   const end = planned.findIndex(
-    ({ shared, item }, at) =>
-      shared === undefined || shared.partition !== partition || items.add(item).size === at,
+    ({ shared, item, isSerial }, at) =>
+      shared === undefined ||
+      shared.partition !== partition ||
+      isSerial !== planned[0]?.isSerial ||
+      items.add(item).size === at,
   );
   return end < 0 ? planned : planned.slice(0, end);
 }
@@ -108,6 +141,7 @@ function plan({ service, scope }: Bulk, operations: readonly BatchOperation[]): 
   const keys = operations.map((operation) => unlessInvalid(() => keyOf(operation)));
   // If any operation has no explicit partition key, only the ids are compared. `[]` depends on the container.
   const areNamed = keys.every((key) => key !== undefined && key.length > 0);
+  const reasons = reasonsToDecide({ service, scope }, operations);
   return operations.map((operation, place) => {
     const [key, { id }] = [keys[place], operation];
     const write =
@@ -115,6 +149,7 @@ function plan({ service, scope }: Bulk, operations: readonly BatchOperation[]): 
     return {
       place,
       operation,
+      isSerial: reasons[place] !== undefined,
       item: areNamed && id !== undefined ? `${JSON.stringify(key)}\n${id}` : id,
       shared: write && { write, partition: partitionOfKey(record, write.partitionKey).number },
     };
@@ -148,8 +183,9 @@ async function runShared(
   const writes = group.flatMap(({ shared }) => shared?.write ?? []);
   const [first, second] = writes;
   if (first === undefined || second === undefined) return;
+  const isSerial = group.some((one) => one.isSerial);
   try {
-    const request = { partitionKey: first.partitionKey, writes, stopsAtFailure, ...scope };
+    const request = { partitionKey: first.partitionKey, writes, stopsAtFailure, isSerial, ...scope };
     const { results, ...head } = await service.engine.items.bulk(request);
     for (const [at, result] of results.entries()) {
       const { place, operation } = group[at] as Planned;
@@ -174,9 +210,9 @@ async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: O
   const last = new Map<string, Promise<void>>();
   const runs: Promise<void>[] = [];
   let bytes = 0;
-  for (const { place, operation, item } of planned) {
+  for (const { place, operation, item, isSerial } of planned) {
     const run = async (): Promise<void> => {
-      if (!bulk.isOvertaken()) outcomes[place] = await runAlone(bulk, operation);
+      if (!bulk.isOvertaken()) outcomes[place] = await runAlone(bulk, operation, isSerial);
     };
     const running = (item === undefined ? undefined : last.get(item))?.then(run) ?? run();
     // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
@@ -192,9 +228,10 @@ async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: O
 }
 
 /** Returns a DatabaseError as the outcome, and rejects only for an internal error. */
-async function runAlone(bulk: Bulk, operation: BatchOperation): Promise<Outcome> {
+async function runAlone(bulk: Bulk, operation: BatchOperation, isSerial: boolean): Promise<Outcome> {
+  const own = isSerial ? { ...bulk, scope: { isSerial, ...bulk.scope } } : bulk;
   try {
-    return withinBudget(bulk.room, operation, await perform(bulk, operation));
+    return withinBudget(bulk.room, operation, await perform(own, operation));
   } catch (error) {
     if (error instanceof DatabaseError) return { error, head: headOfFailure(error) };
     throw error;

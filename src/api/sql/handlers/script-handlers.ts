@@ -19,6 +19,7 @@ import {
 import { addRequestId } from '../http/request-id.ts';
 import { dataHeaders, emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
+import { markIfDecided } from './deciding.ts';
 import { metadataFeed } from './metadata-feed.ts';
 
 /** By path segment, which is also the resource type that clients sign. */
@@ -109,6 +110,7 @@ function execute(exchange: Exchange): Reply {
   };
   addContext(request, execution);
   addRequestId(exchange, execution);
+  markIfDecided(exchange, execution, [{ kind: 'execute' }]);
   return service.engine.scripts.execute(execution).then((answer) => {
     const headers = dataHeaders(exchange, answer);
     if (execution.isLogging) {

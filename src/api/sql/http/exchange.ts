@@ -49,6 +49,9 @@ export interface Exchange {
   /** Of a bulk request: its operations. Of any batch: the statuses of those that failed. */
   batch?: readonly BatchOperation[];
   failedStatuses?: readonly number[];
+  /** Why one region decides the write, and the region that has. A home decides without a reason. */
+  reasonToDecide?: string | undefined;
+  decidedIn?: string | undefined;
   /** Why `--strict` would refuse the request. A function is called only if the request has succeeded. */
   strictRefusal?: string | (() => string) | undefined;
   /** An injected fault closes the connection in place of the response. */

@@ -1,7 +1,7 @@
 import type { ResultHead } from '../../../engine/index.ts';
 import { CATALOGUE, DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type { HttpRefusal, HttpResponse } from '../../../runtime/index.ts';
-import { commonHeaders, pathText } from './response.ts';
+import { addDecider, commonHeaders, pathText } from './response.ts';
 
 /**
  * Failures in the protocol's form: always a JSON object with a string `message`, or the JS SDK throws a
@@ -60,6 +60,7 @@ export function headOfFailure(failure: DatabaseError): ResultHead | undefined {
 
 function addHead(headers: string[], head: ResultHead): void {
   const lsn = String(head.lsn);
+  addDecider(headers, head);
   headers.push('x-ms-session-token', head.sessionToken, 'x-ms-content-path', head.containerRid);
   headers.push('x-ms-alt-content-path', pathText(head.containerPath));
   headers.push('x-ms-documentdb-partitionkeyrangeid', head.rangeId, 'lsn', lsn, 'x-ms-cosmos-llsn', lsn);

@@ -72,9 +72,17 @@ export function dataHeaders(exchange: Exchange, head: ResultHead): string[] {
     'x-ms-request-duration-ms',
     durationText(exchange),
   ];
+  exchange.decidedIn = head.decidedIn;
+  addDecider(headers, head);
   if (head.usage !== undefined)
     headers.push('x-ms-resource-quota', ITEM_QUOTA, 'x-ms-resource-usage', itemUsage(head.usage));
   return headers;
+}
+
+/** Names the region that has decided a write. A header holds only ASCII. */
+export function addDecider(headers: string[], { decidedIn }: ResultHead): void {
+  if (decidedIn !== undefined)
+    headers.push('x-orrery-decided-in', encodeURI(decidedIn).replaceAll('%20', ' '));
 }
 
 function sessionTokenFor({ request }: Exchange, { sessionToken, rangeId }: ResultHead): string {

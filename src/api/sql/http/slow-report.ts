@@ -37,6 +37,8 @@ export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResp
   const durationMs = runtime.monotonicMs() - exchange.startedMs;
   if (slowLog === undefined) return response;
   const operation = operationOf(exchange);
+  const { decidedIn, reasonToDecide } = exchange;
+  if (decidedIn !== undefined) slowLog.noteDecided('nosql', placeOf(exchange), decidedIn, reasonToDecide);
   const kind = response.status < 400 ? LATENCY_KINDS[operation ?? ''] : undefined;
   if (kind !== undefined)
     slowLog.latencies.note(kind, (exchange.queuedMs ?? 0) + durationMs, numberIn(response, CHARGE_HEADER));
@@ -121,6 +123,7 @@ function reportOf(
     itemsReturned: found ?? numberIn(response, 'x-ms-item-count'),
     failed: response.status >= 400,
     errorCode: response.status >= 400 ? response.status : undefined,
+    decidedIn: exchange.decidedIn,
     suggestedIndexes: isAdvised ? policyAdditions(resources.missingIndexes(containerPath(route), query)) : [],
   };
 }

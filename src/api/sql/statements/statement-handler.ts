@@ -48,7 +48,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
     if (bytes.length > USUAL_BYTES_MAX && (action !== 'write' || rows?.length !== 1)) throw tooLarge();
     beforeCopying(bytes.length);
     const running =
-      route.id === 'nosql' ? writeCopiedItems(exchange.service.engine, statement) : run(route.id, statement);
+      route.id === 'nosql' ? writeCopiedItems(exchange.service, statement) : run(route.id, statement);
     const result = await running.catch((error: unknown) => {
       // An API's decoder trusts its own layout, but here the client supplies the item.
       const isExpected = error instanceof StatementError || error instanceof DatabaseError;

@@ -13,6 +13,7 @@ async function open(isTrimmed) {
     return { ...own, storage: { blobs, checkpointBytes: 1 } };
   };
   const { regions, endpoint } = await openApiDeployment('mongo', {
+    merge: true,
     regions: ['A', 'B'],
     ...(isTrimmed && { interpose }),
   });

@@ -101,7 +101,7 @@ test('late writes follow a rename within the database, and enter a new index', a
 });
 
 test('a copy does not leave out a document that a unique value hides', async () => {
-  const { regions, run, ids } = await open();
+  const { regions, run, ids } = await open({ merge: true });
   const name = (_id, to) => ({
     update: 'c',
     updates: [{ q: { _id }, u: { $set: { name: to } }, upsert: true }],

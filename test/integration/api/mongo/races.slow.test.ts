@@ -34,7 +34,7 @@ async function run(name, ...commands) {
 
 /** Runs the commands everywhere, and then cuts A off. */
 async function open(commands, options = {}) {
-  deployment = await openApiDeployment('mongo', options);
+  deployment = await openApiDeployment('mongo', { merge: true, ...options });
   ({ regions } = deployment);
   await run('A', { create: 'c' }, ...commands);
   await regions.run(3_000);

@@ -10,6 +10,7 @@ afterEach(async () => {
 
 async function open(options = {}) {
   deployment = await openApiDeployment('mongo', {
+    merge: true,
     regions: ['A', 'B'],
     multipleWriteRegions: false,
     ...options,

@@ -2,7 +2,7 @@ import { afterAll, afterEach, expect, test } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
-const { regions, endpoint, crash } = await openApiDeployment('mongo');
+const { regions, endpoint, crash } = await openApiDeployment('mongo', { merge: true });
 const clients = {};
 const connect = async (name) => {
   clients[name] = await regions.until(connectMongo(endpoint(name)));

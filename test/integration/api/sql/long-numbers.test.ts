@@ -146,6 +146,8 @@ const create = async (client, id, t) =>
 
 test('unique values that share a double differ, in one region and between two', async () => {
   await containerWith({ uniqueKeyPolicy: { uniqueKeys: [{ paths: ['/t'] }] } });
+  const [rid] = Object.keys(deployment.directory.state.containers);
+  await deployment.directory.execute({ kind: 'setHome', rid, region: false });
   const rounded = String(Number(T));
   expect([await create(a, 'i', T), await create(a, 'j', rounded), await create(b, 'k', U)]).toEqual([
     201, 201, 201,
