@@ -60,7 +60,9 @@ export interface Account {
 export interface Home {
   database: string;
   container?: string;
-  region: string;
+  /** Absent if every write is local. */
+  region?: string;
+  merge?: true;
 }
 
 export interface Topology {
@@ -68,6 +70,8 @@ export interface Topology {
   account: Account;
   regions: Region[];
   homes: Home[];
+  /** The region that decides the writes with a condition; null with one write region. */
+  decider: string | null;
   /** Null if the server does not allow fault injection. */
   faults: Fault[] | null;
   /** The names of the rules that fire. */

@@ -16,8 +16,8 @@ interface Range {
 
 const POLL_MS = 10_000;
 const RACE_ADVICE =
-  'A filter, an If-Match or a transaction holds only in the region that checks it, so two regions can both ' +
-  'sell the last seat. Where that matters, give the container a home region.';
+  'A condition does not see a local write that is still on its way, and two regions can both create or ' +
+  'delete one item. Where that matters, give the container a home region.';
 const CAUSES: Record<string, string> = {
   fullWrite: 'lost to a concurrent create or replace',
   delete: 'lost to a concurrent delete',
@@ -71,7 +71,7 @@ function Race({ owner, count, topology }: { owner: ContainerName; count: number;
   return (
     <>
       {ownerName(owner)}: at least {formatCount(count, 'conditional write')} met a concurrent write.
-      {home ? (
+      {home?.region ? (
         ` Its home is now ${home.region}.`
       ) : (
         <div class="row compact">

@@ -125,7 +125,11 @@ function ContainerView({ scope, topology }: { scope: Scope; topology: Topology }
     <>
       <Heading
         title={`${scope.database} / ${scope.container}`}
-        text={[`${API_NAMES[scope.api]} API`, source.data?.keyText, home && `home in ${home.region}`]
+        text={[
+          `${API_NAMES[scope.api]} API`,
+          source.data?.keyText,
+          home && (home.merge ? 'merges all writes' : `home in ${home.region}`),
+        ]
           .filter(Boolean)
           .join(' · ')}
       >

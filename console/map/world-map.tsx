@@ -57,6 +57,7 @@ function layOut(topology: Topology, view: View, unit: number): Marker[] {
     const homes = homesIn(topology, region.name).map(ownerName);
     const notes = [
       health.tone !== 'good' && health.text,
+      topology.decider === region.name && topology.regions.length > 1 && 'decider',
       homes.length > 0 && formatCount(homes.length, 'home'),
     ];
     const label = [region.name, ...notes.filter(Boolean)].join(' · ');

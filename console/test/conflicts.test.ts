@@ -336,16 +336,19 @@ describe('races between write regions', () => {
     await act('Set a home for sample_mongo / planets');
     await see(`Its home is now ${first}.`);
     await page.goto(`${server.management}#/map`);
-    await act('Change the home of sample_mongo / planets', { 'Home region': [second] });
+    await act('Change the home of sample_mongo / planets', { 'One region decides': [`home ${second}`] });
     await see(`${second} · 1 home`);
     await page.getByTitle(`${first}, `).click();
     await act('Set a home here', { 'Database or container': ['sample_mongo'] });
-    await see(`${first} · 1 home`);
+    await see(`${first} · decider · 1 home`);
     await inspect(page, 'homes-map');
     await page.goto(`${server.management}#/data?database=sample_mongo&container=planets&tab=settings`);
     await see(`home in ${second}`);
-    await act('Change home', { 'Home region': [''] });
-    await see(`${first}, from the database`);
+    await act('Change who decides', { 'One region decides': ['merge'] });
+    await see('merges all writes');
+    await see(`The decider is ${first}.`);
+    await act('Change who decides', { 'One region decides': [''] });
+    await see(`Home in ${first}, from the database`);
     await inspect(page, 'homes-container');
     expect(await (await fetch(new URL('homes', server.management))).json()).toEqual([
       { database: 'sample_mongo', region: first },

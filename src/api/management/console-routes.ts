@@ -1,5 +1,5 @@
 /** What a browser needs from the management listener: the console's files, the topology and the SQL API. */
-import { coordinatesOf, isKnownRegion, namedHomes, shownRole } from '../../account/index.ts';
+import { coordinatesOf, deciderOf, isKnownRegion, namedChoices, shownRole } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
@@ -98,7 +98,8 @@ export async function topologyBody(deployment: Deployment, allowFaults: boolean)
     revision: state.revision,
     account: accountBody(state),
     regions: await Promise.all(regions),
-    homes: namedHomes(state),
+    homes: namedChoices(state),
+    decider: state.multipleWriteRegions ? deciderOf(state, { region: '', isSerial: true }).region : null,
     faults: allowFaults ? active.map(({ id, fault }) => ({ id, ...fault })) : null,
   };
 }
