@@ -1,9 +1,12 @@
 /** An account's event log: failovers and changes of regions, ranges and settings, worded for its operator. */
 import {
+  type AccountChange,
   type AccountState,
+  dropsBy,
   editedRids,
   findRegion,
   isHiddenDatabase,
+  namedChoices,
   rangesOf,
   roleOf,
 } from '../account/index.ts';
@@ -47,6 +50,13 @@ export class Events {
       ...rangeChanges(before, after),
       ...settingChanges(before, after),
     ]);
+  }
+
+  /** Records the homes and choices to merge that a drop has ended, and returns those messages. */
+  noteDrops(before: AccountState, after: AccountState, change: AccountChange): string[] {
+    const messages = endedChoices(before, after, change);
+    this.#add(messages.map((message) => ({ kind: 'setting', message })));
+    return messages;
   }
 
   /** Records an event if a health check shows that a serving region has gone down or come back. */
@@ -112,6 +122,25 @@ function rangeChanges(before: AccountState, after: AccountState): Happening[] {
     const name = namesOf(after, container.rid)?.join('/');
     const verb = kind === 'split' ? 'split' : 'merged';
     return [{ kind, message: `${name} ${verb} ${ranges(gone)} into ${ranges(added)}.` }];
+  });
+}
+
+function endedChoices(before: AccountState, after: AccountState, change: AccountChange): string[] {
+  const dropped = [
+    ...(change.databases?.removed ?? []).flatMap((rid) => {
+      const { id: database = '', home } = before.databases[rid] ?? {};
+      return { database, container: undefined, home };
+    }),
+    ...dropsBy(before, change).map((drop) => ({ ...drop, home: before.containers[drop.rid]?.home })),
+  ];
+  return dropped.flatMap(({ database, container, home }) => {
+    // A truncation, and a copy that takes its original's place, keep the choice.
+    const isKept = () =>
+      namedChoices(after).some((one) => one.database === database && one.container === container);
+    if (home === undefined || isKept()) return [];
+    const name = container === undefined ? database : `${database}/${container}`;
+    const choice = home === false ? 'its choice to merge' : `its home ${home}`;
+    return `${name} was dropped with ${choice}. If you create it again, set that again with orrery home.`;
   });
 }
 

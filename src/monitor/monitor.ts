@@ -116,6 +116,7 @@ export class Monitor {
     const { directory } = this.#options.deployment;
     this.#unsubscribe = directory.onChange((state, previous, change) => {
       this.#events.noteChange(previous, state);
+      for (const line of this.#events.noteDrops(previous, state, change)) this.#options.logger.warn(line);
       this.backups.noteChange(previous, change);
     });
     this.#schedule();

@@ -58,6 +58,20 @@ test.each([{}, { workers: 2 }])(
 );
 
 test(
+  'the events name each home that a drop has ended',
+  async () => {
+    await withServer({ seed: seedFile() }, async (_, db) => {
+      await db.reset();
+      const { events } = await (await fetch(new URL('events', db.management))).json();
+      expect(
+        events.flatMap(({ message }) => /^(.*)\. If you create it again/.exec(message)?.[1] ?? []),
+      ).toEqual(['shop was dropped with its home A', 'shop/stock was dropped with its home B']);
+    });
+  },
+  TIMEOUT_MS,
+);
+
+test(
   'a seed and a restore carry the choice to merge, also under --strict',
   async () => {
     const [from, seed] = [`${own.data}/backup`, `${own.data}/seed.json`];

@@ -6,6 +6,8 @@ import { awaitPropagation } from './propagation.ts';
 import { type RegionRouteOptions, regionOf } from './region-routes.ts';
 import { checkFields } from './unknown-fields.ts';
 
+const CREATE_FIRST = 'Create it first, or give it its choice in a seed.';
+
 export function homeRows({ deployment }: RegionRouteOptions): JsonObject[] {
   return namedChoices(deployment.directory.state);
 }
@@ -47,7 +49,7 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
   const { databases, containers } = directory.state;
   const owner = Object.values(databases).find(({ id }) => id === database);
   if (owner === undefined || isHiddenDatabase(owner.rid))
-    throw new DatabaseError('NotFound', `The account has no database '${database}'.`);
+    throw new DatabaseError('NotFound', `The account has no database '${database}'. ${CREATE_FIRST}`);
   const record =
     container === null
       ? owner
@@ -55,7 +57,10 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
           (one) => one.databaseRid === owner.rid && one.definition.id === container,
         );
   if (record === undefined)
-    throw new DatabaseError('NotFound', `The database '${database}' has no container '${container}'.`);
+    throw new DatabaseError(
+      'NotFound',
+      `The database '${database}' has no container '${container}'. ${CREATE_FIRST}`,
+    );
   await changes.setHome(record.rid, merge ? false : region);
   await awaitPropagation(options);
   const named = { database, ...(container !== null && { container }), region };
