@@ -102,6 +102,8 @@ test.each(WORLDS)(
     const proxies = await Promise.all(server.regions.map(({ endpoint }) => WeatherProxy.open(endpoint)));
     const database = await makeDatabase(connect(sdk, { endpoint: server.endpoint }));
     const faults = { current: new FaultClient(server.management) };
+    // Swaps must go on in a region that is cut off.
+    await faults.current.merge(database.id);
     const id = await makeRegisters(database, throughput, habits);
     await faults.current.quiesce(QUIESCE_MS);
     const history = new History();

@@ -152,6 +152,7 @@ test.each(['write', 'transaction'])(
     const { server, clients } = await start({ flags: ['--regions', 'A,B,C'] });
     const faults = new FaultClient(server.management);
     await clients[0].db('d').collection('c').insertOne({ _id: 1 });
+    await faults.merge('d');
     await faults.quiesce();
     for (const to of ['A', 'C']) await faults.add({ kind: 'delay', from: 'B', to, ms: 2_000 });
     await faults.kill('A');

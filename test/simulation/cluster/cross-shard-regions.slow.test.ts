@@ -106,6 +106,8 @@ test("another region's update of a prepared document merges with the commit", ()
 test('a prepared part commits although another region has taken its unique value, and the regions agree', () =>
   playTransfers(TWO_REGIONS, async ({ cluster, run, keys: [, k], stage, balances }) => {
     await run({ createIndexes: 's', indexes: [{ key: { k: 1, mail: 1 }, name: 'mail', unique: true }] });
+    const merging = await cluster.manage('A1', 'POST', '/homes', { database: 'mongo', merge: true });
+    expect(merging.status).toBe(200);
     await cluster.sleep(1_000);
     const statement = await stage();
     await statement({ insert: 's', documents: [{ _id: 'of A', k, mail: 'x' }] });
