@@ -20,6 +20,8 @@ import type { Independence } from './independence.ts';
 
 /** Writes that start together share a group commit. */
 export const WRITES_AT_ONCE = 256;
+/** Each window of decided writes waits for other regions, so one takes a whole batch of an import. */
+const DECIDED_AT_ONCE = 1_024;
 /**
  * Once the errors reach this size, later ones lose their text, so that the reply stays within the message
  * limit.
@@ -140,7 +142,8 @@ export class WriteBatch<Result> {
 
   /** Runs statements from `start` on in blocks. Returns the position before which the others run alone. */
   async #runWindow(start: number, collection: Collection, rules: BlockRules<Result>): Promise<number> {
-    const [operation, limit] = [this.#operation, start + WRITES_AT_ONCE];
+    const operation = this.#operation;
+    const limit = start + (operation.decided === undefined ? WRITES_AT_ONCE : DECIDED_AT_ONCE);
     const outcomes = new Map<number, Outcome<Result>>();
     const window = { operation, collection, rules, isOrdered: this.isOrdered, outcomes };
     const prepared: Placed<Result>[] = [];
