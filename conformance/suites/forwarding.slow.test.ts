@@ -124,7 +124,8 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('forwa
     await homeRows.execute('CREATE TABLE slow.t (k int PRIMARY KEY)');
     await setHome('TablesDB', 'late', B);
     await setHome('slow', 't', B);
-    await throttleInto(C, 4);
+    // The home's own writes, which wait for a majority, must outrun the link.
+    await throttleInto(C, 2);
     const add = (table, rows, n) => [
       table.upsertEntity({ partitionKey: 'p', rowKey: `${n}` }),
       rows.execute(`INSERT INTO slow.t (k) VALUES (${n})`),

@@ -65,7 +65,14 @@ export {
   namedChoices,
   namedHomes,
 } from './deciders/homes.ts';
-export { movedHomes, regionsWithHomes } from './deciders/lost-homes.ts';
+export { decidingRegions, movedHomes, regionsWithHomes } from './deciders/lost-homes.ts';
+export {
+  type Inheritance,
+  majorityOf,
+  mayDepose,
+  needsMajority,
+  shardsInTakeover,
+} from './deciders/takeovers.ts';
 export { hasSerialOperations, type PendingTerm, pendingTerms } from './deciders/terms.ts';
 export type { AccountChange } from './directory/account-change.ts';
 export type { Directory } from './directory/directory.ts';

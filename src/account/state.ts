@@ -82,18 +82,24 @@ export interface Term {
   readonly revision: number;
   /** The regions that decided before. `region` decides only once it has their writes, and this is empty. */
   readonly predecessors: readonly string[];
+  /** The predecessors whose term has ended by force. A takeover stands in for their writes. */
+  readonly deposed?: readonly string[];
   /** No home has decided yet, so a removal of the home needs no handover. */
   readonly isFirst?: true;
   /** The home is being removed: the term ends as soon as its predecessors are drained. */
   readonly isLast?: true;
 }
 
-/** The writes that failovers at Strong have cancelled; see fencing.ts. */
+/** The writes that failovers at Strong and takeovers have cancelled; see fencing.ts and takeovers.ts. */
 export interface Fencing {
   /** The write region was lost, and its successor has not set its fences yet: nothing is committed. */
   readonly isDue: boolean;
   /** How often a successor has set fences. */
   readonly generation: number;
+  /** While a takeover runs: the revision at which it began. */
+  readonly deposedAt?: number;
+  /** By origin: the generation of the last takeover that has ended without it. */
+  readonly outvoted?: Readonly<Record<Origin, number>>;
   /** The origins whose fences are open. */
   readonly origins: readonly Origin[];
   /** By partition; one that came from a split goes by the number of its oldest ancestor. */
@@ -349,6 +355,10 @@ export interface AccountState {
   readonly fencing: Fencing;
   /** Undefined until the serial region first moves; read it through `serialTermOf`. */
   readonly serial?: Term;
+  /** The write regions that get no term. One that is only `silent` keeps those that it has. */
+  readonly absent?: Readonly<Record<string, 'silent' | 'deposed'>>;
+  /** How often takeovers have raised `epoch`. */
+  readonly takeoverEpochs?: number;
   /** While a home changes: the database or container, and the home that it gets back after a failure. */
   readonly homeChange?: {
     readonly rid: string;

@@ -26,7 +26,10 @@ export async function home(argv: readonly string[], terminal: Terminal): Promise
     found.push(...flags.map((flag) => `--${flag} needs DATABASE or DATABASE/CONTAINER`));
   else if (flags.length + Number(region !== undefined) !== 1)
     found.push(`home ${path} needs either a region, --merge or --none`);
-  const choice = values.merge ? { merge: true } : { region: region ?? null };
+  if (values.force && region === undefined) found.push('--force needs the region to which the home moves');
+  const choice = values.merge
+    ? { merge: true }
+    : { region: region ?? null, ...(values.force && { force: true }) };
   if (found.length === 0) return carryOut(path === undefined ? LIST : change(path, choice), values, terminal);
   refuse(terminal, values.json, found);
   return 2;

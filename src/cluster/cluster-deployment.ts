@@ -30,7 +30,13 @@ import {
   type WriteCount,
 } from '../api/management/index.ts';
 import { assert, type Logger } from '../base/index.ts';
-import { AutomaticFailover, RegionChanges, type RegionHosts, waitAtMost } from '../deployment/index.ts';
+import {
+  AutomaticFailover,
+  DeciderWatch,
+  RegionChanges,
+  type RegionHosts,
+  waitAtMost,
+} from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type {
   LedgerMode,
@@ -78,6 +84,7 @@ export class ClusterDeployment implements Deployment {
   protected readonly readings: RegionReadings;
   readonly #options: ClusterDeploymentOptions;
   readonly #failover: AutomaticFailover;
+  readonly #deciders: DeciderWatch;
   readonly #shardChanges: RegionChanges[] = [];
   #handovers: Loop | undefined;
   #isResumed = false;
@@ -97,6 +104,11 @@ export class ClusterDeployment implements Deployment {
       observer: this,
       shards: this.#shardChanges,
       hosts: { ...this.hosts(), status: (region) => this.status(region) },
+    });
+    this.#deciders = new DeciderWatch({
+      ...options,
+      silences: (region) => this.readings.silences(region),
+      reinstate: (region) => this.changes.reinstate(region),
     });
     this.#failover = new AutomaticFailover({
       ...options,
@@ -141,6 +153,7 @@ export class ClusterDeployment implements Deployment {
 
   protected watchWriteRegion(): void {
     this.#failover.start();
+    if (this.#options.whole === undefined) this.#deciders.start();
   }
 
   /** Continues the changes that the previous coordinator left unfinished. */
@@ -174,6 +187,7 @@ export class ClusterDeployment implements Deployment {
     this.#isStopped = true;
     this.changes.stop();
     this.#failover.stop();
+    this.#deciders.stop();
     void this.#handovers?.stop();
     for (const shard of this.shards) shard.stop();
   }

@@ -57,6 +57,7 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     },
     status: (shard) => leased(shard)?.status(),
     metrics: (shard) => withPointLatencies(node.shards.get(shard)?.metrics()),
+    silences: (shard) => leased(shard)?.region?.silences(),
     fill: (shard) => leased(shard)?.fill(),
     takeUnserved: () => ({
       ...node.unserved.take(),

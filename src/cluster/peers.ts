@@ -20,7 +20,7 @@ import type {
   RunningOperation,
   SlowOperation,
 } from '../monitor/index.ts';
-import type { StandbyProgress } from '../region/index.ts';
+import type { Silences, StandbyProgress } from '../region/index.ts';
 import {
   answerCalls,
   Caller,
@@ -52,6 +52,8 @@ export interface NodeCalls {
   operate(call: ShardCall): ShardOutcome;
   status(shard: number): RegionStatus | undefined;
   metrics(shard: number): RegionMetrics | undefined;
+  /** Since cluster version 4. */
+  silences(shard: number): Silences | undefined;
   fill(shard: number): ShardFill | undefined;
   /** What the node has counted since the previous call. */
   takeUnserved(): ListenerCounts;

@@ -76,6 +76,7 @@ export const COMMANDS: readonly Command[] = [
     usage: [
       ['orrery home', 'List the homes, and what merges.'],
       ['orrery home DATABASE[/CONTAINER] REGION', 'Set or move a home, without losing a write.'],
+      ['orrery home DATABASE[/CONTAINER] REGION --force', 'Move a home that cannot be reached.'],
       ['orrery home DATABASE[/CONTAINER] --merge', 'Keep every write local.'],
       ['orrery home DATABASE[/CONTAINER] --none', 'Bring back the default.'],
     ],

@@ -216,6 +216,12 @@ export const HOME_OPTIONS = {
     variable: false,
     help: 'Keep every write local, also one with a condition, as Azure does.',
   },
+  force: {
+    type: 'switch',
+    default: false,
+    variable: false,
+    help: 'Depose a home that cannot be reached. Its unconfirmed writes are cancelled.',
+  },
 } as const satisfies OptionTable;
 
 /** What `orrery split`, `merge` and `move` take. */

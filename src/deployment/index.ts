@@ -29,6 +29,7 @@ export {
 } from './api-listeners.ts';
 export { AutomaticFailover } from './automatic-failover.ts';
 export { needsTls } from './client-rules.ts';
+export { DeciderWatch } from './deciders/decider-watch.ts';
 export { endpointsFor, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
 export { GlobalRoute, routedRegions } from './global-route.ts';
@@ -38,7 +39,8 @@ export { BODY_LIMITS } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';
 export { createLogger, type LoggingOptions } from './logging.ts';
 export { openTelemetry } from './process-telemetry.ts';
-export { RegionChanges, type RegionHosts } from './region-changes.ts';
+export { RegionChanges } from './region-changes.ts';
+export type { RegionHosts } from './region-hosts.ts';
 export { combineStatus } from './shards/combine.ts';
 export { MetricsSum } from './shards/metrics-sum.ts';
 export { withOrderedRanges, withOwnRanges } from './shards/own-ranges.ts';

@@ -33,10 +33,12 @@ import {
 } from '../region/index.ts';
 import type { HttpHandler } from '../runtime/index.ts';
 import { AutomaticFailover } from './automatic-failover.ts';
+import { DeciderWatch } from './deciders/decider-watch.ts';
 import { FaultRegistry } from './fault-registry.ts';
 import { GlobalRoute, routedRegions } from './global-route.ts';
 import { ProcessSurroundings } from './process-surroundings.ts';
-import { RegionChanges, type RegionHosts } from './region-changes.ts';
+import { RegionChanges } from './region-changes.ts';
+import type { RegionHosts } from './region-hosts.ts';
 import { SERVER_TIMEOUT_MS, waitAtMost } from './start-timeout.ts';
 
 export interface LocalDeploymentOptions
@@ -72,6 +74,7 @@ export class LocalDeployment implements Deployment {
   readonly seeding: SeedingWatch;
   readonly route: GlobalRoute;
   readonly #failover: AutomaticFailover;
+  readonly #deciders: DeciderWatch;
   readonly #options: LocalDeploymentOptions;
   readonly #admission: AdmissionOptions;
   readonly #surroundings: ProcessSurroundings;
@@ -105,6 +108,11 @@ export class LocalDeployment implements Deployment {
       status: (region) => this.status(region),
       metrics: (region) => this.metrics(region),
       replace: (region, isLost) => this.changes.takeOffline(region, isLost),
+    });
+    this.#deciders = new DeciderWatch({
+      ...options,
+      silences: async (region) => this.#members.get(region)?.region?.silences(),
+      reinstate: (region) => this.changes.reinstate(region),
     });
     this.faults = new FaultRegistry({
       addLinkFault: async (fault, id) => void surroundings.links.add(fault, id),
@@ -179,6 +187,7 @@ export class LocalDeployment implements Deployment {
     await Promise.all(admissions);
     await this.changes.resume();
     this.#failover.start();
+    this.#deciders.start();
   }
 
   /**
@@ -284,6 +293,7 @@ export class LocalDeployment implements Deployment {
   async close(): Promise<void> {
     this.changes.stop();
     this.#failover.stop();
+    this.#deciders.stop();
     this.route.stop();
     await Promise.all([...this.#members.values()].map((member) => member.close()));
     this.#surroundings.close();

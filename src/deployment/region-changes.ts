@@ -28,29 +28,12 @@ import { DatabaseError } from '../errors/index.ts';
 import { hasAllOf } from '../region/index.ts';
 import { type Runtime, sleep, waitUntil } from '../runtime/index.ts';
 import { Handovers, type HandoversOptions } from './deciders/handovers.ts';
+import { passOverSilent } from './deciders/silent-regions.ts';
 import { completeReports, estimateRisk, type FailoverRiskOptions, reportRisk } from './failover-risk.ts';
+import type { RegionHosts } from './region-hosts.ts';
 import { demandWayBack, type Polling, rehearse } from './rehearsal.ts';
 import { changeRole } from './role-change.ts';
 import { Succession } from './succession.ts';
-
-/** Controls the regions, wherever they run. */
-export interface RegionHosts {
-  /** Undefined for a region that is down or does not answer. */
-  status(region: string): Promise<RegionStatus | undefined>;
-  /** Deletes the files of an earlier region of that name. */
-  clear(region: string): Promise<void>;
-  /**
-   * Starts the region unless it is running, and admits it once it has caught up. Resolves early if that takes
-   * long.
-   */
-  join(region: string): Promise<void>;
-  /** Resolves when the region has applied the account's current state, or can no longer act. */
-  fence(region: string): Promise<void>;
-  /** Stops the region and deletes its data. Its clients are told to switch to other regions. */
-  dismiss(region: string): Promise<void>;
-  /** True if no node of the region has ever opened a log, so that it has no write to lose. */
-  isUnused?(region: string): boolean;
-}
 
 export interface RegionChangesOptions extends Pick<FailoverRiskOptions, 'observer' | 'shard'> {
   readonly runtime: Runtime;
@@ -136,6 +119,7 @@ export class RegionChanges {
         `The region '${region}' does not answer. Start it, or force its removal and lose its unsent writes.`,
       );
     }
+    if (isForced && before !== undefined) await passOverSilent(this.#options, region);
     const removal = { kind: 'beginRemoval', region } as const;
     const others = () => servingRegions(directory.state).flatMap(({ name }) => (name === region ? [] : name));
     const refusal = `The region '${region}' was not removed`;
@@ -166,7 +150,8 @@ export class RegionChanges {
         `${refusal}: no other region replicated all its writes in time.`,
       );
     }
-    const homes = isDrained ? [] : movedHomes(state, directory.state, region);
+    const removed = () => applyCommand(directory.state, { kind: 'completeRemoval', region }).state;
+    const homes = isDrained ? [] : movedHomes(state, removed(), region);
     if (homes.length > 0) await reportRisk(this.#options, region, { homes });
     if (isDrained && state.multipleWriteRegions) await this.#awaitAnswers(region);
     await this.#dismiss(region);
@@ -243,6 +228,7 @@ export class RegionChanges {
     return this.#turns.take(async () => {
       if (!(await isMeant())) throw new DatabaseError('Conflict', `The region '${region}' is healthy again.`);
       if (this.#isOnlyWriter(region)) return this.#replace(region, directory);
+      await passOverSilent(this.#options, region);
       const isHome = regionsWithHomes(directory.state).has(region);
       const estimate = isHome ? await estimateRisk(this.#options, region) : undefined;
       const { state } = directory;
@@ -379,6 +365,16 @@ export class RegionChanges {
     const handovers = this.#handovers;
     assert(handovers !== undefined, 'homes belong to the whole account');
     return this.#turns.take(() => handovers.setHome(rid, region));
+  }
+
+  /** See `Handovers.forceHome`. */
+  forceHome(rid: string, region: string): Promise<void> {
+    return this.#turns.take(async () => this.#handovers?.forceHome(rid, region));
+  }
+
+  /** See `Handovers.reinstate`. */
+  reinstate(region: string): Promise<boolean> {
+    return this.#turns.take(async () => (await this.#handovers?.reinstate(region)) === true);
   }
 
   completeReports(): Promise<void> {

@@ -167,11 +167,13 @@ export function createEngine(options: EngineOptions): EngineParts {
 function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
   const { directory, forwarder, operationTimeoutMs } = options;
   const { containers } = shared;
-  const { items, scripts, guard } = createItems(options, shared, forwarder);
+  const { items, scripts, guard, decided } = createItems(options, shared, forwarder);
   const feed = createConflictFeed({ directory, containers, items: scripts.items });
   const operations = {
     ...items,
-    execute: (execution: ScriptExecution) => guard.withLease(() => scripts.execute(execution), execution),
+    execute: decided.write((execution: ScriptExecution) =>
+      guard.withLease(() => scripts.execute(execution), execution),
+    ),
     deleteConflict: ({ path, partitionKey }: Place, id: string) => feed.delete(path, id, partitionKey),
   };
   const handlers: RequestHandlers = new Map();

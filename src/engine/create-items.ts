@@ -5,7 +5,8 @@
  * layer wraps all of them, from the inside out:
  * 1. `withConsistency` makes an operation wait as the account's consistency level demands.
  * 2. If there may be several shards, replies are held back while a transaction opens its snapshots in them.
- * 3. `withSerialCheck` guards the operations that ask to be linearizable (`isSerial`).
+ * 3. `DecidedOperations` makes the reply to a decided operation wait for a majority.
+ * 4. `withSerialCheck` guards the operations that ask to be linearizable (`isSerial`).
  */
 
 import type { Containers } from './catalog/containers.ts';
@@ -20,6 +21,7 @@ import { withConsistency } from './consistency/consistency-layer.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
+import { DecidedOperations } from './forwarding/decided-operations.ts';
 import { withSerialCheck } from './forwarding/forwarded-operations.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import { runBatch } from './items/item-batch.ts';
@@ -60,6 +62,7 @@ interface ItemParts {
   readonly items: Items;
   readonly scripts: ScriptOperations;
   readonly guard: ConsistencyGuard;
+  readonly decided: DecidedOperations;
 }
 
 /** Without `forwarder`, the operations never ask another region. */
@@ -106,7 +109,13 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
   };
   const consistent = withConsistency(core, guard, (request, read) => pollChanges(context, request, read));
   const held = options.otherShards === undefined ? consistent : transactions.replies.around(consistent);
-  return { scripts, guard, items: withSerialCheck(held, { ...options, containers }) };
+  const decided = new DecidedOperations({ ...options, containers, transactions });
+  return {
+    scripts,
+    guard,
+    decided,
+    items: withSerialCheck(decided.around(held), { ...options, containers }),
+  };
 }
 
 /** What every operation on items uses. */

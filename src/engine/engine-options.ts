@@ -45,6 +45,8 @@ export interface EngineOptions {
   readonly decidesConflicts: (partition: PartitionReader) => boolean;
   /** The other regions of the account, and their progress in the partition. */
   readonly peersOf: (partition: PartitionReader) => ReadonlyMap<Origin, Peer>;
+  /** Whether this region has a live replication session with that one. */
+  readonly isConnected: (region: string) => boolean;
   /** Reports a failure that the region cannot survive. */
   readonly onFailed: (reason: unknown) => void;
   /** How long a request waits for its session token before another region is asked, in milliseconds. */
@@ -56,8 +58,8 @@ export interface EngineOptions {
   /** Slows writers while another region cannot keep up with them. */
   readonly pacer?: ItemOperationsOptions['pacer'];
   /**
-   * A failover at Strong cancels the lost write region's uncommitted writes. Resolves when this region has
-   * rolled them back; undefined when none has to be.
+   * A failover at Strong and a takeover cancel unconfirmed writes. Resolves when this region has rolled them
+   * back; undefined when none has to be.
    */
   readonly rolledBack?: (() => Promise<void> | undefined) | undefined;
   /**

@@ -44,7 +44,7 @@ export {
 export { type ForwardingListener, serveForwarding } from './forwarding/forwarding-listener.ts';
 export type { LongRequest } from './forwarding/long-requests.ts';
 export type { Place, Position, Subject } from './forwarding/questions.ts';
-export { majorityOf, type Quorum, QuorumError, type RegionQuorums } from './forwarding/region-quorums.ts';
+export { type Quorum, QuorumError, type RegionQuorums } from './forwarding/region-quorums.ts';
 export {
   type Destination,
   RequestForwarder,

@@ -1,7 +1,9 @@
 /** The requests that a region takes, and their results, as plain data. */
+
 import type { ConsistencyLevel, Positions } from '../account/index.ts';
 import type { HybridTime, Origin } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
+import type { Decision } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { Explanation, QuerySpec, TraceDetail } from '../sql/index.ts';
 
@@ -28,6 +30,10 @@ export interface RequestContext {
    * operation does, and that of a write to a home. A write that does not wait is never cancelled.
    */
   readonly awaitsMajority?: boolean | undefined;
+  /** Ends that wait before the request's deadline. */
+  readonly majorityTimeoutMs?: number | undefined;
+  /** Set by the shard that runs a decided write, and never sent on. */
+  readonly decision?: Decision | undefined;
   /** A region that takes no writes forwards this one, instead of refusing it. */
   readonly isForwardable?: boolean;
   /**
@@ -79,6 +85,8 @@ export interface ResultHead {
   readonly time?: HybridTime | undefined;
   /** The home, or the decider of a write with a condition. Undefined for a local write. */
   readonly decidedIn?: string | undefined;
+  /** For a decided write that has waited for a majority: how many regions have it at least. */
+  readonly confirmedIn?: number | undefined;
   /** The number and size of the items in the partition. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;
 }
@@ -186,9 +194,10 @@ export interface BatchResult extends ResultHead {
 }
 
 /** One write of a bulk request. Its partition key is complete and valid. */
-export type BulkWrite = BatchOperation & { readonly partitionKey: PartitionKey };
+/** A create or an upsert needs `id` only if the request has another write to its item. */
+export type BulkWrite = BatchOperation & { readonly partitionKey: PartitionKey; readonly id?: string };
 
-/** Independent writes, each to another item. */
+/** Independent writes. Only with `stopsAtFailure` do several go to one item. */
 export interface BulkRequest extends RequestContext {
   readonly path: ContainerPath;
   /** Chooses the partition. A write to another partition is deferred. */

@@ -121,6 +121,8 @@ export interface PrepareResult extends JointResult {
   readonly vote: Vote | undefined;
   /** False at Strong, where a failover can fence the vote until other regions have it. */
   readonly isFinal: boolean;
+  /** For a decided transaction whose reply waits for a majority: the shard's generation of fences. */
+  readonly generation?: number | undefined;
 }
 
 export interface FinishRequest extends OpenTransactionRequest, LogicalPartition {
@@ -130,6 +132,8 @@ export interface FinishRequest extends OpenTransactionRequest, LogicalPartition 
   readonly outcome?: CommitDecision | 'abort' | undefined;
   /** The shard only takes the order, and answers once its vote is final. */
   readonly isTentative?: boolean;
+  /** That of the shard's `PrepareResult`. */
+  readonly generation?: number | undefined;
 }
 
 /**

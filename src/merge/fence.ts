@@ -2,11 +2,14 @@
  * When the write region of a Strong account is lost, its successor records how many of that region's writes
  * it has. The later ones were never acknowledged, and must not appear if they arrive after all. A *failover
  * fence* names them. A fenced write stays in the log and is listed as a conflict, but changes no item.
+ *
+ * A deposed decider goes on with its other writes. So the fence of a *takeover* cancels only those that are
+ * marked as decided, and were logged before their origin knew of that fence.
  */
 import { compareDots, type Dot, type Origin, sameDot } from '../causality/index.ts';
 import type { EpkRange } from '../resource/index.ts';
 import { type ItemState, registerOf } from './item-state.ts';
-import type { ItemOperation, Loser } from './operation.ts';
+import type { ItemOperation, Loser, TermMark } from './operation.ts';
 
 /** Cancels the writes of `origin` to the keys in `range` that are numbered `after` + 1 to `until`. */
 export interface Fence {
@@ -17,15 +20,49 @@ export interface Fence {
   readonly until?: number;
   /** The failover that set `after`, counted from 1. */
   readonly generation: number;
+  /** Set for the fence of a takeover, which is never closed. */
+  readonly isOfTakeover?: true;
 }
 
-/** Whether one of the fences cancels the write `dot` to the item. */
-export function isFenced(fences: readonly Fence[], itemKey: string, dot: Dot): boolean {
-  for (const { origin, range, after, until = dot.n } of fences) {
+/** Whether one of the fences cancels the write to the item. */
+export function isFenced(
+  fences: readonly Fence[],
+  itemKey: string,
+  { dot, isDecided, generation = 0 }: TermMark & { readonly dot: Dot },
+): boolean {
+  for (const fence of fences) {
+    const { origin, range, after, until = dot.n } = fence;
     if (origin !== dot.origin || dot.n <= after || dot.n > until) continue;
+    if (fence.isOfTakeover && !(isDecided && generation < fence.generation)) continue;
     if (itemKey >= range.min && itemKey < range.max) return true;
   }
   return false;
+}
+
+/**
+ * Whether the write may build on one of the item that a takeover has cancelled, unknown to its origin. The
+ * cancelled write is a conflict of the item, or its settlement is, until all such writes have arrived.
+ */
+export function followsCancelled(
+  fences: readonly Fence[],
+  state: ItemState,
+  { context, generation = 0 }: ItemOperation,
+): boolean {
+  if (fences.length === 0) return false;
+  const { conflicts, settled } = registerOf(state);
+  const isUnknown = (dot: Dot): boolean =>
+    context.covers(dot) &&
+    fences.some(
+      (fence) =>
+        fence.isOfTakeover &&
+        fence.origin === dot.origin &&
+        fence.after < dot.n &&
+        generation < fence.generation,
+    );
+  return (
+    conflicts?.some(({ fenced, dot }) => fenced !== undefined && isUnknown(dot)) === true ||
+    settled?.some(({ conflict }) => isUnknown(conflict)) === true
+  );
 }
 
 /**

@@ -27,7 +27,7 @@ export { rankedCreateOf } from './creation.ts';
 export { DISCARD_CAUSES, type DiscardCause, type OnDiscard, reportDiscards } from './discards.ts';
 export { editsBetween } from './edits-between.ts';
 export { exactSum } from './exact-sum.ts';
-export { applyFenced, type Fence, isFenced } from './fence.ts';
+export { applyFenced, type Fence, followsCancelled, isFenced } from './fence.ts';
 export {
   applyOperation,
   collect,
@@ -75,6 +75,7 @@ export type {
   Put,
   Refer,
   Settle,
+  TermMark,
   UpdateRole,
 } from './operation.ts';
 export { decodePriority, encodePriority } from './priority-codec.ts';

@@ -28,10 +28,15 @@ import { isOlderItem } from './unique/acquisition.ts';
 
 /**
  * The state after one more operation. It may be stale: call `derive` before reading it, once for any number
- * of operations.
+ * of operations. For `followsCancelled`, see fence.ts.
  */
-export function recordOperation(state: ItemState, operation: ItemOperation): ItemState {
-  if (state.history !== undefined || needsHistory(operation)) return record(state, operation);
+export function recordOperation(
+  state: ItemState,
+  operation: ItemOperation,
+  followsCancelled = false,
+): ItemState {
+  if (state.history !== undefined || needsHistory(operation))
+    return record(state, operation, followsCancelled);
   return conflict.applyOperation(state, operation);
 }
 

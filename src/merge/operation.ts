@@ -23,7 +23,15 @@ import type { PathEdit, UpdateProgram } from '../resource/index.ts';
  */
 export type Incarnation = number;
 
-interface Operation {
+/** What decides whether a takeover cancels a write; see fence.ts. */
+export interface TermMark {
+  /** The reply to the write waits for a majority of the write regions. */
+  readonly isDecided?: true | undefined;
+  /** The generation of the fences that the origin knew. Set in a decided write, and after a takeover. */
+  readonly generation?: number | undefined;
+}
+
+interface Operation extends TermMark {
   readonly dot: Dot;
   /**
    * The causal context: the origin's version vector at the time of the write. Includes the origin's earlier
@@ -114,7 +122,7 @@ export interface Loser {
   /** Whether it lost against a delete. */
   readonly isTombstone?: true | undefined;
   /**
-   * The kind of the write, if a forced failover at Strong cancelled (*fenced*) it. The body of a delete holds
+   * The kind of the write, if a failover or a takeover cancelled (*fenced*) it. The body of a delete holds
    * only the item's id.
    */
   readonly fenced?: 'put' | 'delete' | undefined;

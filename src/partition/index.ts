@@ -119,7 +119,7 @@ export {
   requiredPartsOf,
 } from './two-phase/two-phase-state.ts';
 export { logIdleUpdate, logsIdleUpdates } from './write/idle-updates.ts';
-export type { Guard, Intent, PutIntent, Stamp } from './write/intent.ts';
+export type { Decision, Guard, Intent, PutIntent, Stamp } from './write/intent.ts';
 export { JointCommit, type Preparation } from './write/joint-commit.ts';
 export { LocalWrites } from './write/local-writes.ts';
 export { draftedChanges } from './write/put-operation.ts';

@@ -13,7 +13,7 @@ import type { StoredViews } from './flush/stored-views.ts';
 import type { PartitionReader, ReadableItems } from './partition-reader.ts';
 import type { EarlierVersions } from './read/earlier-versions.ts';
 import type { UniqueKeyChanges } from './unique/key-changes.ts';
-import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { Decision, Intent, WriteOutcome } from './write/intent.ts';
 import type { LocalWrites } from './write/local-writes.ts';
 import type { ReplayRules } from './write/replay-rules.ts';
 import type { Sequencer } from './write/sequencer.ts';
@@ -26,7 +26,11 @@ export interface PartitionWriter extends PartitionReader {
    * Atomically calls `decide` with the visible item and applies the intent that it returns. Resolves when the
    * write is durable. An error from `decide` reaches the caller only once the state that it saw is durable.
    */
-  write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome>;
+  write(
+    key: ItemKey,
+    decide: (visible: StoredPut | undefined) => Intent,
+    decision?: Decision,
+  ): Promise<WriteOutcome>;
   readonly writes: Pick<
     LocalWrites,
     | 'begin'
@@ -47,7 +51,9 @@ export interface PartitionWriter extends PartitionReader {
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
 export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'writes'> {
   readonly items: ReadableItems &
-    Pick<PartitionItems, 'flushed' | 'collect'> & { readonly dirty: Pick<DirtyItems, 'feed'> };
+    Pick<PartitionItems, 'flushed' | 'collect' | 'owesNotices'> & {
+      readonly dirty: Pick<DirtyItems, 'feed'>;
+    };
   readonly stored: StoredViews;
   readonly replay: ReplayRules;
 }

@@ -57,7 +57,7 @@ export interface PartitionOptions extends ExpiryOptions {
    * Called before each local write, with the number of this region's writes so far. Throws to throttle the
    * write. Undefined if there is no limit.
    */
-  readonly admitWrite: ((partition: PartitionNumber, head: number) => void) | undefined;
+  readonly admitWrite: ((partition: PartitionNumber, head: number, isDecided: boolean) => void) | undefined;
   /** Called with the changes of each local write; throws to refuse it. */
   readonly admitEntry?: ((partition: PartitionNumber, changes: readonly Change[]) => void) | undefined;
   /** In the shard's first region, the account's `restoredOrigins`. Undefined in other regions. */

@@ -35,7 +35,7 @@ import { PreparedParts } from './two-phase/prepared-parts.ts';
 import { UniqueKeyChanges } from './unique/key-changes.ts';
 import { AppliedPosition } from './write/applied-position.ts';
 import type { DurableLog } from './write/durable-log.ts';
-import type { Intent, WriteOutcome } from './write/intent.ts';
+import type { Decision, Intent, WriteOutcome } from './write/intent.ts';
 import { LocalWrites } from './write/local-writes.ts';
 import { pieceAt, receive } from './write/receive.ts';
 import type { ReplayRules } from './write/replay-rules.ts';
@@ -117,6 +117,8 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
       this.applied.fenceGeneration = generation;
       this.prepared.replace(twoPhase);
       if (states.size > 0) this.indexes.rebuildAfter(() => this.items.restore(states));
+      // At Strong, feeds show only committed writes.
+      if (this.rollback.fences.some((fence) => fence.isOfTakeover)) this.items.noteCancelled(states.keys());
     });
     options.clock.resumeAfter(this.stored.position.time);
   }
@@ -171,8 +173,12 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   // --- writing -----------------------------------------------------------------------------------------
 
-  write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
-    return this.writes.write(key, decide);
+  write(
+    key: ItemKey,
+    decide: (visible: StoredPut | undefined) => Intent,
+    decision?: Decision,
+  ): Promise<WriteOutcome> {
+    return this.writes.write(key, decide, decision);
   }
 
   /**

@@ -49,7 +49,7 @@ export {
   type StoreMemory,
 } from './region-disk.ts';
 export { caughtUpOrigin, markCaughtUp, wipeRegion } from './region-files.ts';
-export type { Region } from './region-interface.ts';
+export type { Region, Silences } from './region-interface.ts';
 export type { RegionMedia } from './region-media.ts';
 export type { RegionAddresses, RegionOptions } from './region-options.ts';
 export { loadItems } from './restore/load-items.ts';

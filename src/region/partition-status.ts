@@ -30,6 +30,10 @@ export function partitionStatuses(
           acceptedVector: [...partition.applied.vector.entries()],
         }),
         ...(partition.prepared.own.length > 0 && { hasPrepared: true }),
+        ...(partition.applied.decided.total() > 0 && { decided: [...partition.applied.decided.entries()] }),
+        ...(partition.prepared.own.some(({ generation }) => generation !== undefined) && {
+          isDeciding: true,
+        }),
         lsn: partition.durable.lsn,
         applied: partition.stored.position.lsn,
         trimmed: partition.history.log.head() - 1,

@@ -15,6 +15,9 @@ export type NodeStatus = Omit<RegionStatus, 'isServing'>;
 /** The metrics that a region collects itself. The owner of its process and log files adds the rest. */
 export type NodeMetrics = Omit<RegionMetrics, 'process' | 'log'>;
 
+/** The regions that a region does not hear, each with the milliseconds since it last did; 0 if unknown. */
+export type Silences = Readonly<Record<string, number>>;
+
 export interface Region {
   readonly name: string;
   readonly origin: Origin;
@@ -29,6 +32,8 @@ export interface Region {
   readonly addresses: RegionAddresses;
   status(): NodeStatus;
   metrics(): NodeMetrics;
+  /** Undefined unless the region serves. Cheap enough to ask every second. */
+  silences(): Silences | undefined;
   /** See `ApiContext.peerLagsMs`. A lag of unknown length counts from 1970. */
   peerLagsMs(): Record<string, number>;
   /** For the report of a forced failover: this region's own writes beyond `replicated`. */

@@ -25,7 +25,7 @@ import { partitionStatuses } from './partition-status.ts';
 import { isWriting, owesCorrections, owesDecisions } from './pending-work.ts';
 import { INTERPRETERS } from './protocols.ts';
 import { RegionClock } from './region-clock.ts';
-import type { NodeMetrics, NodeStatus, Region } from './region-interface.ts';
+import type { NodeMetrics, NodeStatus, Region, Silences } from './region-interface.ts';
 import type { RegionAddresses, RegionMemory, RegionOptions } from './region-options.ts';
 import { RegionPeers } from './region-peers.ts';
 import { RegionStorage } from './storage/region-storage.ts';
@@ -115,6 +115,7 @@ class RegionNode implements Region {
       operationTimeoutMs: options.operationTimeoutMs ?? OPERATION_TIMEOUT_MS,
       decidesConflicts: (partition) => this.#permission.decidesConflicts(partition),
       peersOf: ({ number }) => peersOf(directory.state, this.origin, this.#peers.replication, number),
+      isConnected: (name) => this.#peers.replication?.isConnected(name) === true,
       onFailed: (reason) => {
         if (!this.#isStopped) onFailed(reason);
       },
@@ -163,7 +164,7 @@ class RegionNode implements Region {
         directory.state.regions[0]?.origin === this.origin
           ? (directory.state.restoredOrigins ?? [])
           : undefined,
-      admitWrite: (partition, head) => this.#permission.demandWrite(partition, head),
+      admitWrite: (partition, head, isDecided) => this.#permission.demandWrite(partition, head, isDecided),
       onFailed,
     });
   }
@@ -194,7 +195,9 @@ class RegionNode implements Region {
       const committedIn = (number: number) => this.#levels.commits.committedVector(number);
       const stableIn = stableWrites(this.#peers);
       const isLost = (number: number, dot: Dot) => this.#levels.isLostWrite(number, dot);
-      this.storage?.open({ runtime, origin, host: this.#host, stableIn, committedIn, isLost, replication });
+      const knownOf = (number: number, other: Origin) => this.#levels.knownOf(number, other);
+      const progress = { stableIn, committedIn, knownOf, isLost };
+      this.storage?.open({ runtime, origin, host: this.#host, replication, ...progress });
       // Subscribe first, so as not to miss a container that is created or deleted while the others open.
       this.#removals.push(directory.onChange((...args) => this.#accountChanged(...args)));
       // Not earlier: until a partition is dropped, peers keep reporting their positions in it.
@@ -259,6 +262,10 @@ class RegionNode implements Region {
       storage: this.storage?.status(),
       clockSkews: this.storage?.skews.all,
     };
+  }
+
+  silences(): Silences | undefined {
+    return this.#permission.isServing() ? this.#peers.replication?.silences() : undefined;
   }
 
   metrics(): NodeMetrics {

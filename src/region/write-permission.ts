@@ -28,6 +28,8 @@ export class WritePermission {
   isPaused = false;
   readonly #options: RegionOptions;
   readonly #parts: RegionParts;
+  /** The epoch, without takeovers, in which this region as the hub has heard all others. */
+  readonly #heardAllIn = new WeakMap<PartitionReader, number>();
 
   constructor(options: RegionOptions, parts: RegionParts) {
     this.#options = options;
@@ -41,14 +43,18 @@ export class WritePermission {
    * Runs in the step that decides a write, so a change of the account stops writes at once.
    * @throws DatabaseError `StalenessBoundReached`, `HomeMoved`, and as `demandWriteRole`.
    */
-  demandWrite(partition: number, head: number): void {
+  demandWrite(partition: number, head: number, isDecided: boolean): void {
     demandWriteRole(this.#options.directory.state, this.#options.region);
     demandHome(this.#options.directory.state, this.#options.region, partition);
     if (isSealed(this.#options.directory.state, partition)) throw rangeGone();
     this.#parts.storage?.admitWrite(partition);
     this.#options.leases?.demandWrite();
-    if (!this.#parts.takeover.allowsWrites)
-      throw new DatabaseError('WriteForbidden', `The region '${this.#options.region}' is still taking over.`);
+    const { fencing, multipleWriteRegions } = this.#options.directory.state;
+    if (!this.#parts.takeover.allowsWrites || (isDecided && fencing.deposedAt !== undefined)) {
+      // The engine repeats a write after `HomeMoved`, whereas a client would leave the region.
+      const code = multipleWriteRegions ? 'HomeMoved' : 'WriteForbidden';
+      throw new DatabaseError(code, `The region '${this.#options.region}' is still taking over.`);
+    }
     const backlog = this.#parts.levels.staleness.backlog(partition, head);
     if (backlog !== undefined) throw boundReached(this.#options.directory.state, backlog);
   }
@@ -62,13 +68,17 @@ export class WritePermission {
     // While the region opens, replication does not yet track which of its writes the peers lack.
     if (this.#parts.peers.replication === undefined || this.#parts.clock.checking !== undefined) return false;
     const { state } = this.#options.directory;
-    const isHub =
-      isHomeOf(state, this.#options.region, partition.number) ?? hubOf(state).region === this.#options.region;
+    const isHome = isHomeOf(state, this.#options.region, partition.number);
+    const isHub = isHome ?? hubOf(state).region === this.#options.region;
     if (!isHub || !this.isAdmitted || !takesWrites(state, this.#options.region)) return false;
     if (originOf(state, this.#options.region) !== this.#parts.origin || !this.#parts.takeover.allowsWrites)
       return false;
     // In the first epoch there has been no other hub, and this one has had no other origin.
-    if (state.epoch === 1) return true;
-    return this.#parts.peers.stability.hasHeardAll(partition.number, partition.vector);
+    // A takeover raises the epoch, but changes no hub other than a home.
+    const epoch = state.epoch - (isHome ? 0 : (state.takeoverEpochs ?? 0));
+    if (epoch === 1 || (!isHome && this.#heardAllIn.get(partition) === epoch)) return true;
+    const hasHeardAll = this.#parts.peers.stability.hasHeardAll(partition.number, partition.vector);
+    if (hasHeardAll && !isHome) this.#heardAllIn.set(partition, epoch);
+    return hasHeardAll;
   }
 }

@@ -47,6 +47,8 @@ export class Replication {
   readonly #removals: (() => void)[];
   /** Public, because local writes that are sent inside a checkpoint must be recorded here too. */
   readonly told: SentWatermarks;
+  /** By region. Outlasts its link, which is replaced when the region's address changes. */
+  readonly #heardAtMs = new Map<string, number>();
   #epoch: number;
   #cancelTick: Cancel | undefined;
   #isClosed = false;
@@ -197,6 +199,10 @@ export class Replication {
 
   #tick(): void {
     const nowMs = this.#options.runtime.monotonicMs();
+    for (const { region } of this.#sources.members) {
+      const heardAtMs = this.#sources.linkTo(region)?.heardAtMs;
+      if (heardAtMs !== undefined) this.#heardAtMs.set(region, heardAtMs);
+    }
     this.#intake.tick();
     this.#sources.tickLinks(nowMs);
     for (const feed of [...this.#feeds.all]) feed.tick();
@@ -215,6 +221,15 @@ export class Replication {
   /** Whether this region has a live session that pulls from `region`. */
   isConnected(region: string): boolean {
     return this.#sources.linkTo(region)?.isLive === true;
+  }
+
+  /** For each region without a live session: for how long it has been silent, or 0 if that is unknown. */
+  silences(): Record<string, number> {
+    const nowMs = this.#options.runtime.monotonicMs();
+    const silent = this.#sources.members.filter(({ region }) => !this.isConnected(region));
+    return Object.fromEntries(
+      silent.map(({ region }) => [region, nowMs - (this.#heardAtMs.get(region) ?? nowMs)]),
+    );
   }
 
   /** How far this region is behind each other member's own writes in one partition; by region. */

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { start } from 'orrery';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { ownServers } from './kit/own-servers.ts';
 import { SqlClient } from './kit/sql-client.ts';
 import { orrery } from './kit/storage-server.ts';
@@ -88,6 +88,31 @@ test(
     write({ id: 'carts', merge: true, home: 'A' });
     await expect(start({ regions: 'A,B', seed })).rejects.toThrow(/shop\/carts.*either a region or merge/);
   },
+  TIMEOUT_MS,
+);
+
+test.each([{}, { isolation: 'process' }, { workers: 2 }])(
+  'a lost home is deposed by force or by a majority, and its region stays online, with %j',
+  (flags) =>
+    withServer({ ...flags, regions: 'A,B,C', seed: seedFile() }, async (run, db) => {
+      const clients = db.regions.map(({ endpoint }) => new SqlClient(endpoint));
+      onTestFinished(() => void clients.map((client) => client.close()));
+      const create = async (at, id) => (await clients[at].create('/dbs/shop/colls/stock/docs', id)).status;
+      expect(await run('home shop/stock --none --force', 2)).toContain('--force needs the region');
+      await run('fault add isolate --region B');
+      const unconfirmed = create(1, 'last');
+      expect(await run('home shop/stock C --force')).toBe('the home of shop/stock is C');
+      expect(await create(0, 'last')).toBe(201);
+      expect(await unconfirmed).not.toBe(201);
+      await run('fault quiesce');
+      expect(await create(1, 'last')).toBe(409);
+      await run('fault kill C');
+      let attempts = 0;
+      await expect.poll(() => create(1, `next${attempts++}`), { timeout: 60_000 }).toBe(201);
+      await run('fault quiesce');
+      expect(await create(2, 'last')).toBe(409);
+      expect(await run('home')).toBe('shop        A\nshop/stock  C');
+    }),
   TIMEOUT_MS,
 );
 

@@ -8,7 +8,7 @@ import {
 import type { RegionStatus } from '../../src/api/management/index.ts';
 import { type JsonObject, loggerOf, type Settings } from '../../src/base/index.ts';
 import type { Origin } from '../../src/causality/index.ts';
-import { RegionChanges, type RegionHosts } from '../../src/deployment/index.ts';
+import { DeciderWatch, RegionChanges, type RegionHosts } from '../../src/deployment/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
 import {
@@ -172,6 +172,19 @@ export class RegionDeployment {
         },
       }),
     });
+  }
+
+  /** Deposes and reinstates deciders from now on, as a server does. */
+  watchDeciders(): DeciderWatch {
+    const watch = new DeciderWatch({
+      runtime: this.runtime.forRegion('server'),
+      directory: this.directory,
+      logger: loggerOf((line) => /was deposed|decides again/.test(line) || this.failures.push(line)),
+      silences: async (name) => this.statusOf(name) && this.region(name).silences(),
+      reinstate: (name) => this.changes.reinstate(name),
+    });
+    watch.start();
+    return watch;
   }
 
   /** The change that is under way gives up as when the server ends, and is resumed as by the next one. */

@@ -18,6 +18,7 @@ import {
 import { type AccountLookups, AccountView, own } from '../account-view.ts';
 import { checkConsistencyPolicy, keepsUnusedBounds } from '../consistency-policy.ts';
 import { decideHome, type HomeCommand } from '../deciders/home-commands.ts';
+import { decideTakeover, type TakeoverCommand } from '../deciders/takeovers.ts';
 import { withTerms } from '../deciders/terms.ts';
 import { withChanges } from '../directory/account-change.ts';
 import { createProbeContainer } from '../probe-container.ts';
@@ -77,7 +78,8 @@ export function decide<C extends Command>(
   const decision = keepingPast(view.state, plain, nowMs);
   checkThroughputLimit(view.state, decision.change);
   checkServerless(view.state, decision.change);
-  const whole = withTerms(view.state, abortingOvertakenMoves(view.state, decision));
+  const isForced = command.kind === 'setHome' && command.isForced === true;
+  const whole = abortingOvertakenMoves(view.state, withTerms(view.state, decision, isForced));
   return withMovedHomes(view.state, command, withShardEdits(view.state, whole)) as Decision<CommandResult<C>>;
 }
 
@@ -160,6 +162,7 @@ function decideUpkeep(
   command:
     | Of<'inShard' | 'changeBalancing' | 'truncateContainer' | 'reportIndexBuild' | 'reportIndexGap'>
     | HomeCommand
+    | TakeoverCommand
     | FormerNameCommand
     | RestoreCommand
     | RestoreWindowCommand
@@ -178,6 +181,9 @@ function decideUpkeep(
     case 'endHomeChange':
     case 'openTerm':
       return decideHome(view.state, command);
+    case 'setAbsent':
+    case 'endTakeover':
+      return decideTakeover(view.state, command);
     case 'reportIndexBuild':
     case 'reportIndexGap':
       return reportOnIndex(view.state, command);

@@ -1,6 +1,7 @@
 import type { Origin } from '../../causality/index.ts';
 import type { ContainerDefinition, Model, ScriptDefinition, Throughput } from '../../resource/index.ts';
 import type { HomeCommand } from '../deciders/home-commands.ts';
+import type { TakeoverCommand } from '../deciders/takeovers.ts';
 import type { FailoverReport } from '../failover-report.ts';
 import type { IndexBuild, IndexGap } from '../index-progress.ts';
 import type { MoveCommand } from '../shards/moves.ts';
@@ -53,6 +54,7 @@ export type Command =
   | { readonly kind: 'retireShards'; readonly keepers: Readonly<Record<string, readonly number[]>> }
   | { readonly kind: 'inShard'; readonly shard: number; readonly command: Command }
   | HomeCommand
+  | TakeoverCommand
   | { readonly kind: 'reportFailover'; readonly report: FailoverReport }
   | {
       readonly kind: 'createDatabase';
@@ -315,6 +317,8 @@ export interface CommandResults {
   readonly reportFailover: undefined;
   readonly setHome: undefined;
   readonly setHomeNotice: undefined;
+  readonly setAbsent: undefined;
+  readonly endTakeover: undefined;
   readonly endHomeChange: undefined;
   readonly openTerm: undefined;
   readonly createDatabase: DatabaseRecord;

@@ -48,7 +48,10 @@ export function takeOver(
     fences[family] = [...(fences[family] ?? []), ...next];
   }
   // Replication sessions end with the epoch, so a region learns the fences before any later write or commit.
-  const fields = { epoch: epoch + 1, fencing: { isDue: false, generation, origins, fences } };
+  const fields = {
+    epoch: epoch + 1,
+    fencing: { ...state.fencing, isDue: false, generation, origins, fences },
+  };
   return { change: { ...step(state), fields }, result: undefined };
 }
 
@@ -80,11 +83,11 @@ function openFences(
     const known = fences.find((fence) => isOpenFor(fence, origin));
     return known !== undefined && known.after <= after ? known : { origin, range, after, generation };
   });
-  return [...fences.filter(({ until }) => until !== undefined), ...opened];
+  return [...fences.filter(({ until, isOfTakeover }) => until !== undefined || isOfTakeover), ...opened];
 }
 
 function isOpenFor(fence: Fence, origin: Origin): boolean {
-  return fence.origin === origin && fence.until === undefined;
+  return fence.origin === origin && fence.until === undefined && !fence.isOfTakeover;
 }
 
 /** A region's durable writes in one partition. */

@@ -5,7 +5,7 @@
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { regionServing, shardOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, DatabaseRecord, Term } from '../state.ts';
-import { writeRegionFor } from '../topology/region-roles.ts';
+import { writeRegionFor, writeRegions } from '../topology/region-roles.ts';
 
 interface Write {
   /** The region that the client has reached. */
@@ -41,11 +41,18 @@ export function deciderOf(state: AccountState, write: Write): Decider {
     return { kind, region: regionOfTerm(term, shard), awaited: term.predecessors };
   }
   const home = state.multipleWriteRegions ? write.database?.home : undefined;
-  if (typeof home === 'string') return { kind: 'home', region: home, awaited: NONE };
+  if (typeof home === 'string') return { kind: 'home', region: standingFor(state, home), awaited: NONE };
   const own = isForwardable ? writeRegionFor(state, write.region) : write.region;
   const writer = isSerial ? serialTermOf(state).region : own;
   const region = shard === undefined || !state.shards ? writer : regionServing(state, shard, writer);
   return { kind: isSerial ? 'serial' : 'writer', region, awaited: NONE };
+}
+
+/** The region in which the term of a new container begins. */
+function standingFor(state: AccountState, home: string): string {
+  const { absent = {} } = state;
+  if (!Object.hasOwn(absent, home)) return home;
+  return writeRegions(state).find(({ name }) => !Object.hasOwn(absent, name))?.name ?? home;
 }
 
 export function regionOfTerm({ region, standIns }: Term, shard: number | undefined): string {

@@ -9,11 +9,17 @@ import { shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, Home, Term } from '../state.ts';
 import { findRegion, isWriteRegion, writeRegions } from '../topology/region-roles.ts';
 import { mayHaveHome } from './homes.ts';
+import { absentAfter } from './takeovers.ts';
 import { withTerm } from './terms.ts';
 
 export type HomeCommand =
   /** Sets, moves or removes the home of a database or container, which begins a handover. */
-  | { readonly kind: 'setHome'; readonly rid: string; readonly region: Home | null }
+  | {
+      readonly kind: 'setHome';
+      readonly rid: string;
+      readonly region: Home | null;
+      readonly isForced?: true;
+    }
   /** Announces a planned move of these containers' home; without any, withdraws the notice. */
   | { readonly kind: 'setHomeNotice'; readonly rids: readonly string[]; readonly isHolding: boolean }
   /** Makes the last `setHome` final, or takes it back. */
@@ -66,7 +72,8 @@ function setHome(state: AccountState, rid: string, region: Home | null): Edits {
     demandWritersOnline(state, rid);
   }
   const homeChange = { rid, former: record.home ?? null, revision: state.revision + 1 };
-  return { ...withHome(state, rid, region), fields: { homeChange } };
+  const absent = region && state.absent?.[region] && { absent: absentAfter(state, { [region]: null }) };
+  return { ...withHome(state, rid, region), fields: { homeChange, ...absent } };
 }
 
 function demandFit(state: AccountState, name: string): void {
@@ -117,7 +124,7 @@ function withHome({ databases, containers }: AccountState, rid: string, region: 
 }
 
 function openTerm(state: AccountState, revision: number, rids: readonly string[] | undefined): Edits {
-  const opened = ({ isFirst: _, ...term }: Term): Term => ({ ...term, predecessors: [] });
+  const opened = ({ isFirst: _, deposed: _deposed, ...term }: Term): Term => ({ ...term, predecessors: [] });
   if (rids === undefined && state.serial?.revision === revision)
     return { fields: { serial: opened(state.serial) } };
   const put = (rids ?? []).flatMap((rid) => {

@@ -5,15 +5,20 @@
  * A command that changes who should decide also begins the next term, and lists its *predecessors*. The
  * coordinator empties that list once each of them is offline, or knows of the term and has passed on its
  * writes. The list is durable, so a region that restarts needs no other region to know whether it decides.
+ *
+ * A predecessor that is lost cannot pass on its writes. It is *deposed*, which begins a takeover.
  */
 import { isDeepStrictEqual } from 'node:util';
+import { own } from '../account-view.ts';
 import type { Decision } from '../commands/decision.ts';
 import { type AccountChange, type Edits, withEdits } from '../directory/account-change.ts';
 import { shardNumbers, shardsOf } from '../shards/shard-state.ts';
 import type { AccountState, ContainerRecord, Home, Term } from '../state.ts';
 import { findRegion, isWriteRegion, takesWrites } from '../topology/region-roles.ts';
 import { serialTermOf } from './decider.ts';
+import { Deposals } from './deposals.ts';
 import { homeOf, mayHaveHome } from './homes.ts';
+import { withTakeover } from './takeovers.ts';
 
 type Deciders = Pick<Term, 'region' | 'standIns' | 'isLast'>;
 
@@ -42,23 +47,29 @@ export function hasSerialOperations(record: ContainerRecord): boolean {
   return mayHaveHome(record);
 }
 
-/** Extends any decision by the terms that it begins, and by the homes that it forces to move. */
-export function withTerms(before: AccountState, decision: Decision): Decision {
+/**
+ * Extends any decision by the terms that it begins, and by the homes that it forces to move. `isForced`
+ * deposes the predecessors of those terms.
+ */
+export function withTerms(before: AccountState, decision: Decision, isForced = false): Decision {
   const { change } = decision;
   const { revision, fields = {} } = change;
   // The containers of `after` are still those from before: copying their table would slow every command.
   const databases = withEdits(before.databases, change.databases);
   const after = { ...before, ...fields, revision, databases, handover: null };
-  const serial = change.fields && nextSerialTerm(before, after);
-  const ordered = serial ? { ...change, fields: { ...fields, serial } } : change;
-  return { ...decision, change: withHomeTerms(before, { ...after, ...(serial && { serial }) }, ordered) };
+  const deposals = new Deposals(before, after, isForced);
+  const next = change.fields && (nextSerialTerm(before, after) ?? after.serial);
+  const serial = next && deposals.mark(before.serial, next, shardNumbers(after));
+  const ordered = serial && serial !== after.serial ? { ...change, fields: { ...fields, serial } } : change;
+  const whole = withHomeTerms(before, { ...after, ...(serial && { serial }) }, ordered, deposals);
+  return { ...decision, change: deposals.hasAny ? withTakeover(before, whole) : whole };
 }
 
 /** The serial region follows the first write region. Undefined if its term goes on. */
 function nextSerialTerm(before: AccountState, after: AccountState): Term | undefined {
   if (!after.multipleWriteRegions) return undefined;
-  const deciders = decidersFor(after, undefined, shardNumbers(after));
   const present = serialTermOf(before);
+  const deciders = decidersFor(after, undefined, shardNumbers(after), present);
   if (deciders === undefined) return undefined;
   const fresh = { ...deciders, revision: after.revision, predecessors: [] };
   // A change to several write regions drains the old one, and ends any term from before.
@@ -69,10 +80,16 @@ function nextSerialTerm(before: AccountState, after: AccountState): Term | undef
   return needsDrain ? succeeding(formerDeciders(present), deciders, after.revision) : fresh;
 }
 
-function withHomeTerms(before: AccountState, given: AccountState, change: AccountChange): AccountChange {
+function withHomeTerms(
+  before: AccountState,
+  given: AccountState,
+  change: AccountChange,
+  deposals: Deposals,
+): AccountChange {
   const isWide =
     given.regions !== before.regions ||
     given.shards !== before.shards ||
+    given.absent !== before.absent ||
     change.databases?.put?.some(({ rid, home }) => home !== before.databases[rid]?.home) === true;
   const moved = isWide ? changed(Object.values(given.databases), (one) => rehomed(before, given, one)) : [];
   const after = { ...given, databases: withEdits(given.databases, { put: moved }) };
@@ -81,7 +98,8 @@ function withHomeTerms(before: AccountState, given: AccountState, change: Accoun
     : (change.containers?.put ?? []);
   const containers = changed(affected, (one) => {
     const record = rehomed(before, after, one);
-    return withTerm(record, nextHomeTerm(before, after, record));
+    const term = nextHomeTerm(before, after, record);
+    return withTerm(record, term && deposals.mark(record.term, term, shardsOf(record)));
   });
   return {
     ...change,
@@ -111,7 +129,7 @@ function rehomed<T extends { readonly home?: Home }>(
     isWriteRegion(state, home) && findRegion(state, home)?.phase !== 'offline';
   const isDeposed = after.multipleWriteRegions && isFit(before) && !isFit(after);
   if (!isDeposed && findRegion(after, home) !== undefined) return record;
-  return { ...record, home: decidersFor(after, undefined, [])?.region ?? home };
+  return { ...record, home: decidersFor(after, undefined, [], undefined)?.region ?? home };
 }
 
 function nextHomeTerm(before: AccountState, after: AccountState, record: ContainerRecord): Term | undefined {
@@ -121,7 +139,7 @@ function nextHomeTerm(before: AccountState, after: AccountState, record: Contain
   if (!after.multipleWriteRegions || !mayHaveHome(record)) return undefined;
   // When a table loses its home, the serial region takes over its lightweight transactions.
   const heir = hasSerialOperations(record) ? undefined : term?.region;
-  const found = decidersFor(after, home ?? heir, shardsOf(record));
+  const found = decidersFor(after, home ?? heir, shardsOf(record), term);
   if (found === undefined) return term;
   const deciders: Deciders = home === undefined ? { ...found, isLast: true } : found;
   const { revision } = after;
@@ -134,14 +152,26 @@ function nextHomeTerm(before: AccountState, after: AccountState, record: Contain
   return isFirst ? { ...next, isFirst } : next;
 }
 
-/** `wanted` while it takes writes, and otherwise the first write region; likewise for each of `shards`. */
+/**
+ * `wanted` while it takes writes, and otherwise the first write region; likewise for each of `shards`. Passes
+ * over the absent regions, unless one is only silent and has the `present` term.
+ */
 function decidersFor(
   state: AccountState,
   wanted: string | undefined,
   shards: readonly number[],
+  present: Term | undefined,
 ): Deciders | undefined {
-  const writers = state.regions.filter(({ name }) => takesWrites(state, name));
-  const chosen = writers.find(({ name }) => name === wanted) ?? writers[0];
+  const isFit = (name: string): boolean => {
+    const absence = own(state.absent ?? {}, name);
+    return (
+      absence === undefined ||
+      (absence === 'silent' && present !== undefined && regionsOf(present).includes(name))
+    );
+  };
+  const all = state.regions.filter(({ name }) => takesWrites(state, name));
+  const writers = [...all.filter(({ name }) => isFit(name)), ...all.filter(({ name }) => !isFit(name))];
+  const chosen = writers.find(({ name }) => name === wanted && isFit(name)) ?? writers[0];
   if (chosen === undefined) return undefined;
   const standIns = shards.flatMap((shard) => {
     const phases = state.shards?.[shard]?.phases ?? {};

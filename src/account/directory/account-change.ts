@@ -47,6 +47,8 @@ export interface AccountChange {
       | 'writerTerms'
       | 'fencing'
       | 'serial'
+      | 'absent'
+      | 'takeoverEpochs'
       | 'homeChange'
       | 'homeNotice'
       | 'security'

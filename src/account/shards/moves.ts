@@ -112,7 +112,8 @@ export function moveObstacle(
   for (const view of views) {
     const absent = view.regions.find(({ phase }) => phase !== undefined);
     if (absent !== undefined) return `the region '${absent.name}' is ${absent.phase}`;
-    if (view.handover !== null || view.regions.some(({ origin }) => mustTakeOver(view, origin)))
+    const isFailingOver = view.handover !== null || view.fencing.deposedAt !== undefined;
+    if (isFailingOver || view.regions.some(({ origin }) => mustTakeOver(view, origin)))
       return 'a failover is in progress';
   }
   const isSameWriter = views[0].regions[0]?.name === views[1].regions[0]?.name;
@@ -224,6 +225,7 @@ function partOf(partition: PartitionRecord, number: PartitionNumber): MovePart {
 function fencingOfTarget(state: AccountState, container: ContainerRecord, { from, to }: MoveRecord): Fencing {
   const [source, target] = [shardState(state, from).fencing, shardState(state, to).fencing];
   return {
+    ...target,
     isDue: false,
     generation: Math.max(source.generation, target.generation),
     origins: [...new Set([...target.origins, ...source.origins])],

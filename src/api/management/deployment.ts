@@ -87,6 +87,8 @@ export interface RegionChanges {
   changeRole(region: string, role: RegionRole): Promise<void>;
   /** Sets, moves or removes the home of a database or container without losing writes. */
   setHome(rid: string, region: Home | null): Promise<void>;
+  /** Moves a home without waiting for its present region, which is deposed. */
+  forceHome(rid: string, region: string): Promise<void>;
   /** Switches between one and several write regions without losing writes. */
   changeWriteMode(isMultiple: boolean): Promise<void>;
   /** Makes the reports of forced failovers exact, for each lost region that answers again. */
@@ -173,6 +175,10 @@ export interface PartitionStatus {
   readonly acceptedVector?: PartitionStatus['vector'];
   /** The region has prepared a transaction across shards here, and may yet commit it. */
   readonly hasPrepared?: boolean;
+  /** The last decided write of each origin, including those in flight; absent if there is none. */
+  readonly decided?: PartitionStatus['vector'];
+  /** One of the prepared transactions is a decided one. */
+  readonly isDeciding?: boolean;
   /** The LSN of the last durable entry; `applied` is the last LSN flushed to the store. */
   readonly lsn: number;
   readonly applied: number;

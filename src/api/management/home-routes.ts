@@ -28,12 +28,13 @@ export function lacksHome(
 export async function changeHome(options: RegionRouteOptions, body: Json | undefined): Promise<JsonObject> {
   const { deployment } = options;
   const { directory, changes } = deployment;
-  checkFields(body, 'POST /homes', ['database', 'container', 'region', 'merge']);
+  checkFields(body, 'POST /homes', ['database', 'container', 'region', 'merge', 'force']);
   const {
     database,
     container = null,
     region: asked,
     merge = false,
+    force = false,
   } = isJsonObject(body) ? body : ({} as JsonObject);
   if (typeof database !== 'string') throw new DatabaseError('BadRequest', 'database must name a database.');
   if (container !== null && typeof container !== 'string')
@@ -44,6 +45,8 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
   if (!merge && asked === undefined)
     throw new DatabaseError('BadRequest', 'region must name a region, or be null to remove the home.');
   const region = merge || asked === null ? null : regionOf(deployment, body);
+  if (typeof force !== 'boolean' || (force && region === null))
+    throw new DatabaseError('BadRequest', 'force must be true or false, and needs a region.');
   if (region !== null && refusesHomes(options))
     throw new DatabaseError('BadRequest', 'Azure Cosmos DB has no home regions, so --strict refuses them.');
   const { databases, containers } = directory.state;
@@ -61,7 +64,8 @@ export async function changeHome(options: RegionRouteOptions, body: Json | undef
       'NotFound',
       `The database '${database}' has no container '${container}'. ${CREATE_FIRST}`,
     );
-  await changes.setHome(record.rid, merge ? false : region);
+  if (force && region !== null) await changes.forceHome(record.rid, region);
+  else await changes.setHome(record.rid, merge ? false : region);
   await awaitPropagation(options);
   const named = { database, ...(container !== null && { container }), region };
   if (merge) return { ...named, merge };

@@ -165,7 +165,7 @@ interface Decided {
 /** A write, and how far its partition's log reached when it was acknowledged. */
 export interface WritePosition {
   readonly scope: PartitionScope;
-  readonly head: Position;
+  readonly head: Position & Pick<ResultHead, 'confirmedIn'>;
   /** The time of the write's last change event. */
   readonly time?: HybridTime | undefined;
 }
@@ -286,14 +286,14 @@ export class Operation extends Fields {
 
   /** Charges a write, counts it as progress, and notes its position for the write concern. */
   recordWrite(scope: PartitionScope, head: ResultHead): void {
-    const { charge, containerRid, rangeId, sessionToken, lastTime } = head;
+    const { charge, containerRid, rangeId, sessionToken, lastTime, confirmedIn } = head;
     const key = containerRid + rangeId;
     // The events of a transaction share the time of its commit.
     const own = this.name === 'commitTransaction' ? (head.time ?? lastTime) : lastTime;
     const earlier = this.written.get(key)?.time;
     const time = own === undefined ? earlier : Math.max(own, earlier ?? 0);
     this.charge += charge;
-    this.written.set(key, { scope, head: { containerRid, rangeId, sessionToken }, time });
+    this.written.set(key, { scope, head: { containerRid, rangeId, sessionToken, confirmedIn }, time });
     if (lastTime !== undefined) this.services.clock.observe(lastTime);
     this.noteStep();
   }

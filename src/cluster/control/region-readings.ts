@@ -12,6 +12,7 @@ import {
   ShardBackup,
   withOrderedRanges,
 } from '../../deployment/index.ts';
+import type { Silences } from '../../region/index.ts';
 import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { LiveMembers } from '../members.ts';
 import type { Member } from '../membership/member.ts';
@@ -73,6 +74,17 @@ export class RegionReadings {
     );
   }
 
+  /** A region is not lost while it serves one shard, or another hears one. */
+  async silences(region: string): Promise<Silences | undefined> {
+    const answers = (await this.ask(region, 'silences')).filter((one) => one !== undefined);
+    const [first] = answers;
+    if (first === undefined) return undefined;
+    const unheard = Object.keys(first).filter((name) => answers.every((one) => Object.hasOwn(one, name)));
+    return Object.fromEntries(
+      unheard.map((name) => [name, Math.min(...answers.map((one) => one[name] ?? 0))]),
+    );
+  }
+
   async metrics(region: string): Promise<RegionMetrics | undefined> {
     const sum = this.#metrics.get(region) ?? new MetricsSum();
     this.#metrics.set(region, sum);
@@ -117,7 +129,7 @@ export class RegionReadings {
   }
 
   /** The answer of each shard's leader; undefined for a shard without one, or whose leader fails. */
-  async ask<N extends 'status' | 'metrics' | 'fill' | 'collect'>(
+  async ask<N extends 'status' | 'metrics' | 'fill' | 'collect' | 'silences'>(
     region: string,
     name: N,
     timeoutMs?: number,

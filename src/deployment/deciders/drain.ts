@@ -2,22 +2,28 @@
  * Waits until the regions of a term have the writes of its predecessors, to the containers concerned only.
  *
  * A *drain goal* is the set of writes that a predecessor reports once it knows of the term. If a predecessor
- * is offline or removed, the successor instead inherits what the other regions have.
+ * is deposed, offline or removed, the successor instead waits for the takeover, and inherits what the other
+ * regions have.
  */
 import {
   type ContainerRecord,
   type Directory,
   findRegion,
   hasSerialOperations,
+  majorityOf,
+  needsMajority,
   type PendingTerm,
   regionOfTerm,
   shardOf,
+  shardState,
+  shardsInTakeover,
   shardsOf,
   writeRegions,
 } from '../../account/index.ts';
 import type { RegionStatus } from '../../api/management/index.ts';
 import { hasAllOf, lacksRangesOf } from '../../region/index.ts';
 import { type Runtime, sleep, waitUntil } from '../../runtime/index.ts';
+import { StatusWatch } from './status-watch.ts';
 
 interface Hosts {
   status(region: string): Promise<RegionStatus | undefined>;
@@ -39,6 +45,14 @@ interface Scope {
 }
 
 type Goal = Pick<RegionStatus, 'partitions'>;
+
+interface Poll {
+  readonly watch: StatusWatch<RegionStatus>;
+  /** By region. */
+  readonly goals: Map<string, Goal>;
+  readonly voters: readonly string[];
+  readonly successor: string;
+}
 
 /** The revision of a term that has not begun. Its predecessors go on writing during the drain. */
 export const REHEARSAL = 0;
@@ -105,8 +119,12 @@ export class Drain {
     // A range that moves to another shard is drained by that move.
     while (this.#ranges(scope).size > 0) {
       if (!this.#isWanted()) return;
-      if (this.#isLost(scope, name)) {
-        if (findRegion(directory.state, name) !== undefined) await scope.hosts.fence(name);
+      const isLost = this.#isLost(scope, name);
+      if (isLost || this.#pending.term.deposed?.includes(name)) {
+        // A region that is only deposed goes on with its other writes.
+        if (isLost && findRegion(directory.state, name) !== undefined) await scope.hosts.fence(name);
+        this.#obstacles.set(key, 'no majority of the write regions has the same writes');
+        if (!(await this.#awaitTakeover(scope))) return;
         this.#obstacles.set(key, `'${successor}' lacks writes that other regions have`);
         if (!(await this.#inherit(scope, successor))) return;
         break;
@@ -133,22 +151,60 @@ export class Drain {
     this.#obstacles.delete(key);
   }
 
+  /** Returns false if no longer wanted. */
+  async #awaitTakeover({ shard }: Scope): Promise<boolean> {
+    const { runtime, directory } = this.#options;
+    const isOver = () => !shardsInTakeover(directory.state).some((one) => one === (shard ?? one));
+    await waitUntil(runtime, () => isOver() || !this.#isWanted(), { pollMs: POLL_MS });
+    return this.#isWanted();
+  }
+
   /**
-   * A home that is cut off itself may lack the writes of earlier homes, which no report would count. So it
-   * waits without a limit for the regions that are online and answer. Returns false if no longer wanted.
+   * A successor that is cut off itself may lack the writes of earlier terms, which no report would count. So
+   * it waits without a limit: for a majority, or among fewer than three write regions for those that are
+   * online and answer. Returns false if no longer wanted.
    */
   async #inherit(scope: Scope, successor: string): Promise<boolean> {
     const { runtime, directory } = this.#options;
+    const isOut = (name: string) =>
+      this.#pending.term.deposed?.includes(name) === true || directory.state.absent?.[name] !== undefined;
     const all = () => directory.state.regions.map(({ name }) => name);
-    await this.#shareBriefly(scope, all(), [successor]);
-    if (this.#pending.rids === undefined) return true;
-    while (this.#isWanted()) {
-      const online = all().filter((name) => !this.#isLost(scope, name));
-      const whole = await this.#shareBriefly(scope, online, [successor]);
-      if (whole.length > 0) return true;
-      await sleep(runtime, SILENCE_POLL_MS);
+    const sources = (await scope.hosts.status(successor))?.sources ?? [];
+    // Writes that did not wait for a majority merge later, but race with the successor's meanwhile.
+    const reachable = all().filter((name) => !isOut(name) || sources.includes(name));
+    await this.#shareBriefly(scope, reachable, [successor]);
+    const watch = new StatusWatch((name) => scope.hosts.status(name));
+    const goals = new Map<string, Goal>();
+    for (; this.#isWanted(); await sleep(runtime, POLL_MS)) {
+      const view = scope.shard === undefined ? directory.state : shardState(directory.state, scope.shard);
+      if (needsMajority(view)) {
+        const voters = writeRegions(view).map(({ name }) => name);
+        watch.ask(voters);
+        if (this.#hasMajority(scope, { watch, goals, voters, successor })) return true;
+      } else {
+        const online = all().filter((name) => !this.#isLost(scope, name) && !isOut(name));
+        if ((await this.#shareBriefly(scope, online, [successor])).length > 0) return true;
+        await sleep(runtime, SILENCE_POLL_MS);
+      }
     }
     return false;
+  }
+
+  /** Whether the successor has the decided writes that a majority had when each was first asked. */
+  #hasMajority(scope: Scope, { watch, goals, voters, successor }: Poll): boolean {
+    const own = watch.of(successor);
+    if (!own?.isServing) return false;
+    const covered = voters.filter((name) => {
+      const [status, known] = [watch.of(name), goals.get(name)];
+      if (status?.isServing && (known === undefined || lacksRangesOf(own, known))) {
+        const partitions = this.#goalOf(scope, status).partitions;
+        const decided = partitions.map((one) => ({ ...one, vector: one.decided ?? [] }));
+        if (decided.length >= this.#ranges(scope).size) goals.set(name, { partitions: decided });
+      }
+      const goal = goals.get(name);
+      return goal !== undefined && hasAllOf(own, goal);
+    });
+    return covered.length >= majorityOf(voters.length);
   }
 
   #isLost({ shard }: Scope, name: string): boolean {

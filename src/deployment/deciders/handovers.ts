@@ -9,14 +9,20 @@ import {
   type Command,
   type Directory,
   type Home,
+  majorityOf,
+  mayDepose,
+  needsMajority,
   type PendingTerm,
   pendingTerms,
+  shardsInTakeover,
+  writeRegions,
 } from '../../account/index.ts';
 import type { Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { sleep, waitUntil } from '../../runtime/index.ts';
 import { Drain, type DrainOptions, REHEARSAL } from './drain.ts';
 import { afterNotice, withdrawNotice } from './home-notice.ts';
+import { endTakeover } from './takeover.ts';
 
 export interface HandoversOptions extends DrainOptions {
   readonly directory: Pick<Directory, 'state' | 'execute'> & Partial<Pick<Directory, 'onChange'>>;
@@ -35,6 +41,7 @@ export class Handovers {
   readonly #stopListening: (() => void) | undefined;
   /** The pending terms, by their JSON. */
   readonly #running = new Map<string, PendingTerm & { readonly drain: Drain }>();
+  #isTakingOver = false;
   #isStopped = false;
 
   constructor(options: HandoversOptions) {
@@ -51,6 +58,7 @@ export class Handovers {
     const byKey = new Map(terms.map((pending) => [JSON.stringify(pending), pending]));
     for (const key of this.#running.keys()) if (!byKey.has(key)) this.#running.delete(key);
     for (const [key, pending] of byKey) if (!this.#running.has(key)) void this.#drive(key, pending);
+    if (!this.#isTakingOver) void this.#takeOver();
   }
 
   stop(): void {
@@ -61,9 +69,60 @@ export class Handovers {
 
   /** @throws DatabaseError `ServiceUnavailable` if a region is down or lags. The home then stays. */
   async setHome(rid: string, region: Home | null): Promise<void> {
-    const { runtime } = this.#options;
     const command = { kind: 'setHome', rid, region } as const;
-    // The rehearsal finds an absent region, and lets a lagging one catch up, before any write has to pause.
+    let obstacles = await this.#rehearse(command);
+    if (obstacles.length === 0) {
+      await this.executePlanned(command);
+      obstacles = await this.endHomeChange();
+    }
+    demandNone(obstacles, 'The home was not changed');
+  }
+
+  /**
+   * Moves a home without its predecessors, which are deposed.
+   * @throws DatabaseError `ServiceUnavailable` if the new home or a majority of the write regions is down.
+   */
+  async forceHome(rid: string, region: string): Promise<void> {
+    const { directory, hosts } = this.#options;
+    const command = { kind: 'setHome', rid, region, isForced: true } as const;
+    if (!mayDepose(directory.state))
+      throw new DatabaseError('Conflict', 'A forced move needs several write regions and cluster version 4.');
+    const terms = this.#termsOf(command);
+    const deposed = terms.flatMap(({ term }) => term.deposed ?? []);
+    const voters = writeRegions(directory.state).map(({ name }) => name);
+    const asked = needsMajority(directory.state)
+      ? voters.filter((name) => !deposed.includes(name))
+      : [region];
+    const statuses = await Promise.all(asked.map((name) => hosts.status(name)));
+    const silent = asked.filter((_, at) => statuses[at]?.isServing !== true);
+    const isTooFew =
+      needsMajority(directory.state) && asked.length - silent.length < majorityOf(voters.length);
+    if (terms.length > 0 && (silent.includes(region) || (isTooFew && silent.length > 0)))
+      demandNone(
+        silent.map((name) => `'${name}' does not answer`),
+        'The home was not changed',
+      );
+    await directory.execute(command);
+    const { revision } = directory.state;
+    await directory.execute({ kind: 'endHomeChange', isCancelled: false });
+    const isOwn = ({ term }: PendingTerm) => term.region === region && term.revision <= revision;
+    demandNone(await this.#await(isOwn, HANDOVER_MS), 'The home was changed, but takes no writes yet');
+  }
+
+  /** Gives an absent region its terms back by a planned move. Returns false if it has not caught up. */
+  async reinstate(region: string): Promise<boolean> {
+    const command = { kind: 'setAbsent', regions: { [region]: null } } as const;
+    if ((await this.#rehearse(command)).length > 0) return false;
+    await this.executePlanned(command);
+    return true;
+  }
+
+  /**
+   * Finds an absent region, and lets a lagging one catch up, before any write has to pause. Returns the
+   * obstacles to the terms that the command would begin.
+   */
+  async #rehearse(command: Command): Promise<string[]> {
+    const { runtime } = this.#options;
     const deadlineMs = runtime.monotonicMs() + HANDOVER_MS;
     const isWanted = () => !this.#isStopped && runtime.monotonicMs() < deadlineMs;
     const rehearsals = this.#termsOf(command).map(
@@ -72,14 +131,7 @@ export class Handovers {
     );
     await Promise.all(rehearsals.map((drain) => drain.run()));
     this.#demandRunning();
-    let obstacles = rehearsals.flatMap((drain) => drain.obstacles);
-    if (obstacles.length === 0) {
-      await this.executePlanned(command);
-      obstacles = await this.endHomeChange();
-    }
-    if (obstacles.length === 0) return;
-    const reasons = [...new Set(obstacles)].join(', and ');
-    throw new DatabaseError('ServiceUnavailable', `The home was not changed: ${reasons}.`);
+    return rehearsals.flatMap((drain) => drain.obstacles);
   }
 
   /** Executes a command once the homes that it moves have ended their long requests. */
@@ -107,6 +159,10 @@ export class Handovers {
       ({ term, rids = [] }) => term.revision >= homeChange.revision && rids.some(isAffected),
       PAUSE_MS,
     );
+    const { databases, containers, absent } = directory.state;
+    const home = (databases[homeChange.rid] ?? containers[homeChange.rid])?.home;
+    // The term has opened in another region.
+    if (home && absent?.[home] !== undefined) obstacles.push(`'${home}' does not answer`);
     await directory.execute({ kind: 'endHomeChange', isCancelled: obstacles.length > 0 });
     return obstacles;
   }
@@ -135,6 +191,21 @@ export class Handovers {
     if (this.#isStopped) throw new DatabaseError('ServiceUnavailable', 'The server is stopping.');
   }
 
+  async #takeOver(): Promise<void> {
+    const { runtime, directory, logger } = this.#options;
+    const isWanted = () => !this.#isStopped && shardsInTakeover(directory.state).length > 0;
+    this.#isTakingOver = true;
+    while (isWanted()) {
+      try {
+        await endTakeover(this.#options, isWanted);
+      } catch (error) {
+        if (!(error instanceof DatabaseError) && !this.#isStopped) logger.warn(`takeover: ${String(error)}`);
+        await sleep(runtime, RETRY_MS);
+      }
+    }
+    this.#isTakingOver = false;
+  }
+
   async #drive(key: string, pending: PendingTerm): Promise<void> {
     const { runtime, directory, logger } = this.#options;
     const { term, rids } = pending;
@@ -153,4 +224,9 @@ export class Handovers {
       this.look();
     }
   }
+}
+
+function demandNone(obstacles: readonly string[], outcome: string): void {
+  if (obstacles.length > 0)
+    throw new DatabaseError('ServiceUnavailable', `${outcome}: ${[...new Set(obstacles)].join(', and ')}.`);
 }

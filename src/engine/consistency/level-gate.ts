@@ -19,6 +19,10 @@ export interface LevelGate {
   leftOnline(partition: PartitionNumber, writes: VersionVector): VersionVector;
   /** Every region is known to have all of `demand` durably. */
   isEverywhere(partition: PartitionNumber, demand: VersionVector): boolean;
+  /** Whether the region has reported these writes in the present membership epoch. */
+  hasReported(partition: PartitionNumber, origin: Origin, writes: VersionVector): boolean;
+  /** Subscribes to the reports that say something new. Returns a function that unsubscribes. */
+  onReported(listener: (partition: PartitionNumber) => void): () => void;
   /** The writes that another region is known to have had: a prefix of its log. */
   knownOf(partition: PartitionNumber, origin: Origin): VersionVector;
   /**

@@ -50,7 +50,10 @@ export function recordsAt(container: ContainerRecord, { partitionKey }: Place): 
 }
 
 /** The position's partition, or its children after a split. */
-export function partitionsAt({ partitions }: ContainerRecord, { rangeId }: Position): PartitionRecord[] {
+export function partitionsAt(
+  { partitions }: ContainerRecord,
+  { rangeId }: Pick<Position, 'rangeId'>,
+): PartitionRecord[] {
   return partitions.filter(({ id, parents }) => id === rangeId || parents.includes(rangeId));
 }
 

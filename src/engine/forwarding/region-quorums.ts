@@ -62,10 +62,6 @@ const EXCHANGE_VERSION = 4;
 const RETRY_MS_MIN = 2;
 const RETRY_MS_MAX = 250;
 
-export function majorityOf(regions: number): number {
-  return Math.floor(regions / 2) + 1;
-}
-
 export class RegionQuorums {
   readonly #options: RegionQuorumsOptions;
   /** By origin, because a wiped region has a new one. */

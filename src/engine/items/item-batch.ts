@@ -143,7 +143,9 @@ async function runOnce(options: BatchOptions, request: BatchRequest): Promise<Ba
         requireOpen();
         const earlier = firstReplies(partition, context.requestId, context.sent);
         if (earlier !== undefined) return earlier.then((replies) => repeated(context, replies));
-        return decideBatch(partition.writes.begin(epk), prepared, context, atOnceBytes);
+        const transaction = partition.writes.begin(epk);
+        transaction.decision = request.decision;
+        return decideBatch(transaction, prepared, context, atOnceBytes);
       });
     } catch (error) {
       const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';

@@ -93,7 +93,7 @@ class BulkRun {
       if (partition.applied.isUnfinished) await partition.applied.unfinished;
       containers.requireOpen(handle, record, partition);
       const { lsn } = partition.applied;
-      const block: Block = { joint: new JointCommit(), results: [], bytes: 0 };
+      const block: Block = { joint: new JointCommit(this.#request.decision), results: [], bytes: 0 };
       hasMore = this.#fill(block);
       const commit = partition.history.log.atomically(
         () => block.joint.commit(),
@@ -114,7 +114,13 @@ class BulkRun {
     const writesMax = mayShareEntries(this.#options.directory.state) ? BLOCK_WRITES : 1;
     // A conflict's rid names its entry, and Python's client deletes a conflict by rid and partition key.
     const keys = this.#place.handle.keepsConflicts && new Set<string>();
+    // Each write to an item makes a version of its own.
+    const ids = new Set<string>();
     for (const write of writes.slice(this.#results.length)) {
+      if (stopsAtFailure && write.id !== undefined) {
+        if (ids.has(write.id)) return true;
+        ids.add(write.id);
+      }
       if (block.results.length === writesMax || block.bytes > BLOCK_BYTES) return true;
       if (keys?.add(JSON.stringify(write.partitionKey)).size === block.results.length) return true;
       const result = this.#write(block, write);

@@ -19,14 +19,16 @@ export interface Repeatable {
 
 /** Logs the write with a retry record, unless the partition has one of this request already. */
 export async function commitOnce(
-  { handle, partition, key }: ItemLocation,
+  place: ItemLocation,
   decide: DecideIn,
   requestId: string,
   body: Buffer | undefined,
 ): Promise<Omit<FirstReply, 'log'>> {
+  const { handle, partition, key } = place;
   const earlier = firstReplies(partition, requestId, [body]);
   if (earlier !== undefined) return (await earlier)[0] as FirstReply;
   const transaction = partition.writes.begin(epkOf(key));
+  transaction.decision = place.decision;
   let reply: FirstReply;
   try {
     const old = transaction.get(key);

@@ -40,7 +40,7 @@ import {
   withVersionOf,
 } from '../../resource/index.ts';
 import { type ContainerHandle, priorityOf } from '../catalog/container-handle.ts';
-import type { IndexingChoice, Preconditions } from '../messages.ts';
+import type { IndexingChoice, Preconditions, RequestContext } from '../messages.ts';
 import type { PutChange } from '../model-operations.ts';
 import type { WriteFacts } from './write-charge.ts';
 
@@ -252,4 +252,6 @@ export interface ItemLocation {
   readonly record: PartitionRecord;
   readonly partition: PartitionWriter;
   readonly key: string;
+  /** That of the request which writes there. */
+  readonly decision?: RequestContext['decision'];
 }

@@ -26,7 +26,6 @@ import {
   parsePatch,
   type ReadItem,
 } from '../../resource/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
 import {
   type ContainerHandle,
   effectiveKeyOf,
@@ -56,8 +55,8 @@ import type {
   RequestContext,
 } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge, refusalCharge } from '../requests/charge.ts';
-import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { withinTimeout } from './backpressure-wait.ts';
 import { renameItem } from './item-batch.ts';
 import { commitOnce, type DecideIn, type Repeatable } from './item-commit.ts';
 import {
@@ -263,8 +262,8 @@ export class ItemOperations {
   }
 
   /** Deletes one item by its key, whatever its version; for deleting whole logical partitions. */
-  async deleteByKey(handle: ContainerHandle, record: PartitionRecord, key: string): Promise<void> {
-    const place = await this.openForWrite(handle, record, key, {});
+  async deleteByKey({ handle, record, decision }: ItemLocation, key: string): Promise<void> {
+    const place = await this.openForWrite(handle, record, key, { decision });
     await this.#commit(place, decideDelete({})).catch((error: unknown) => {
       // Another request deleted the item first.
       if (!(error instanceof DatabaseError && error.code === 'NotFound')) throw error;
@@ -304,13 +303,14 @@ export class ItemOperations {
         const head = headOf(this.#options.directory.state, handle, record, partition, charge);
         return { status: reply.status, etag: reply.etag, body: reply.body, ...head };
       }
-      const outcome = await partition.write(place.key, (visible) => {
+      const intentOf = (visible: typeof old) => {
         old = visible;
         const decision = decide(visible, partition, place.key);
         status = decision.status;
         facts = decision;
         return decision.intent;
-      });
+      };
+      const outcome = await partition.write(place.key, intentOf, place.decision);
       const { put } = outcome;
       const charge = writeCharge(handle, old, put, facts);
       const head = headOf(this.#options.directory.state, handle, record, partition, charge);
@@ -326,12 +326,22 @@ export class ItemOperations {
   }
 
   /** The item's new location after its partition was split. */
-  async #follow({ handle, key }: Omit<ItemLocation, 'partition' | 'record'>): Promise<ItemLocation> {
+  async #follow({
+    handle,
+    key,
+    decision,
+  }: Omit<ItemLocation, 'partition' | 'record'>): Promise<ItemLocation> {
     const { containers } = this.#options;
     return throughSplits(async () => {
       const present = containers.present(handle);
       const record = partitionFor(present, epkOf(key));
-      return { handle: present, record, partition: await containers.partition(present, record), key };
+      return {
+        handle: present,
+        record,
+        partition: await containers.partition(present, record),
+        key,
+        decision,
+      };
     });
   }
 
@@ -403,7 +413,8 @@ export class ItemOperations {
     // In a single-write account the write region has everything by definition.
     const demand = directory.state.multipleWriteRegions ? sessionDemand(record, context) : undefined;
     const isAtHand = !(partition instanceof Promise) && demand === undefined && backpressure() === undefined;
-    if (isAtHand && pacer?.isPacing(record.number) !== true) return { handle, record, partition, key };
+    if (isAtHand && pacer?.isPacing(record.number) !== true)
+      return { handle, record, partition, key, decision: context.decision };
     return this.#waitForWrite({ handle, record, key }, partition, demand, context);
   }
 
@@ -438,7 +449,8 @@ export class ItemOperations {
     context: RequestContext & { readonly retry?: RetryKey | undefined },
   ): Promise<ItemLocation> {
     const { runtime, backpressure, backpressureTimeoutMs, pacer } = this.#options;
-    let place = { handle: where.handle, record: where.record, key: where.key, partition: await opening };
+    const { handle, record, key } = where;
+    let place: ItemLocation = { handle, record, key, partition: await opening, decision: context.decision };
     if (demand !== undefined) {
       const request = this.#dated(context);
       const reach = () => this.reach({ partition: place.partition, demand, request });
@@ -469,16 +481,6 @@ function storedLsn({ partition }: ItemLocation, dot: Dot): number {
 /** The LSN that a read depends on. An item from the store has no LSN, but is no newer than the last flush. */
 function restsOn({ partition }: ItemLocation, item: HeldItem | undefined): number {
   return item === undefined || item.lsn === 0 ? partition.stored.position.lsn : item.lsn;
-}
-
-async function withinTimeout(runtime: Runtime, waiting: Promise<void>, timeoutMs: number): Promise<void> {
-  let cancel: () => void = () => undefined;
-  const tooLate = new Promise<false>((resolve) => {
-    cancel = runtime.after(timeoutMs, () => resolve(false));
-  });
-  const isThere = await Promise.race([waiting.then(() => true), tooLate]);
-  cancel();
-  if (!isThere) throw overloaded('backpressure', 1000);
 }
 
 /** Only `modify` and `transact` may write an index's rows, or a table's, which need the cells' timestamps. */

@@ -73,7 +73,7 @@ async function deleteAll(
     const highest = await options.host.highestNumbers(partition, epk);
     await write(() => {
       containers.requireOpen(place.handle, record, partition);
-      return partition.writes.deleteKey(epk, highest);
+      return partition.writes.deleteKey(epk, highest, scope.decision);
     });
     charge += sizeCharge(0);
     return head();
@@ -83,7 +83,7 @@ async function deleteAll(
     scope.maySuspend === true && charge > 0 && leftMs() < RESERVE_SHARE * options.operationTimeoutMs;
   for await (const keys of keysOf(options, { handle, partition, key })) {
     if (isDue()) return hideAll();
-    await Promise.all(keys.map((one) => write(() => items.deleteByKey(place.handle, record, one))));
+    await Promise.all(keys.map((one) => write(() => items.deleteByKey(place, one))));
     await write(() => takeAwayExpired(options, partition, keys));
     charge += keys.length * sizeCharge(0);
   }

@@ -90,6 +90,7 @@ export function transact(
     requireUnfenced(runtime, attempts, scope);
     partition.writes.follow(scope.afterTime);
     const inner = partition.writes.begin(epk);
+    inner.decision = scope.decision;
     const transaction = new ModelTransaction(handle, scope, inner);
     const long = new LongTransaction();
     if (mayYield) transaction.long = long;

@@ -71,7 +71,7 @@ function isContention(error: unknown): boolean {
 
 async function attempt(
   options: CrossShardOptions,
-  { retry, afterTime }: JointScope,
+  { retry, afterTime, isSerial = false, awaitsMajority, majorityTimeoutMs }: JointScope,
   places: readonly LogicalPartition[],
   body: Body,
   budget: WorkBudget,
@@ -111,7 +111,9 @@ async function attempt(
     if (run.thrown !== undefined) throw run.thrown.error;
     if (run.writes.length === 0) return result as JointResult;
     demandFit(run.writes.map(({ change }) => (change.kind === 'put' ? change.body : undefined)));
-    return await commitAcrossShards(engine, { transaction, retry, afterTime, writes: run.writes });
+    const decided = { isSerial, awaitsMajority, majorityTimeoutMs };
+    const commit = { transaction, retry, afterTime, writes: run.writes, ...decided };
+    return await commitAcrossShards(engine, commit);
   } finally {
     // A shard that misses this call frees the transaction when its lifetime ends.
     for (const shard of entered) items.endTransaction({ ...shard, transaction }).catch(() => undefined);

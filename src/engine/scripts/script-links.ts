@@ -2,7 +2,13 @@
 import type { PartitionRecord } from '../../account/index.ts';
 import type { Json } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type ItemKey, itemKey, type PartitionWriter, type StoredPut } from '../../partition/index.ts';
+import {
+  type Decision,
+  type ItemKey,
+  itemKey,
+  type PartitionWriter,
+  type StoredPut,
+} from '../../partition/index.ts';
 import {
   type EffectivePartitionKey,
   type EpkRange,
@@ -20,6 +26,7 @@ export interface ScriptScope {
   readonly key: PartitionKey;
   readonly epk: EffectivePartitionKey;
   readonly epkRange: EpkRange;
+  readonly decision?: Decision | undefined;
 }
 
 export class ScriptLinks {

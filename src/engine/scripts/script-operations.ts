@@ -295,7 +295,8 @@ export class ScriptOperations {
     const epk = effectivePartitionKey(definition, key);
     const record = partitionFor(handle, epk);
     const { partition } = await this.#options.items.openForTransaction(handle, record, epk, context);
-    return { handle, record, partition, key, epk, epkRange: partitionKeyRange(definition, key) };
+    const epkRange = partitionKeyRange(definition, key);
+    return { handle, record, partition, key, epk, epkRange, decision: context.decision };
   }
 }
 

@@ -96,6 +96,7 @@ export class ScriptTransaction {
     this.waits = new ThreadWaits(options.runtime);
     this.#transaction = scope.partition.writes.begin(scope.epk);
     this.#transaction.isExplicit = true;
+    this.#transaction.decision = scope.decision;
     this.#links = new ScriptLinks(scope);
     this.written = new WrittenItems(scope, this.#transaction);
   }

@@ -28,7 +28,9 @@ export type Coordinated = Pick<Engine, 'account' | 'region' | 'items'> & {
   readonly resources: Pick<Engine['resources'], 'containerOf'>;
 };
 
-export interface CrossShardCommit extends Pick<PrepareRequest, 'transaction' | 'retry' | 'afterTime'> {
+export interface CrossShardCommit
+  extends Pick<PrepareRequest, 'transaction' | 'retry' | 'afterTime' | 'isSerial' | 'awaitsMajority'>,
+    Pick<FinishRequest, 'majorityTimeoutMs'> {
   /** One for each staged write, or else the writes that the shards have yet to stage. */
   readonly writes: readonly LogicalPartition[] | readonly UnstagedWrite[];
 }
@@ -74,25 +76,29 @@ export async function commitAcrossShards(
   commit: CrossShardCommit,
 ): Promise<JointResult> {
   const { items } = engine;
-  const { transaction, retry, afterTime } = commit;
+  const { transaction, retry, afterTime, majorityTimeoutMs } = commit;
   const { shares, participants } = divide(engine, commit.writes);
   demandOneWriteRegion(engine, shares.keys());
   const finish = (outcome: Pick<FinishRequest, 'outcome' | 'isTentative'>) =>
-    [...shares.values()].map(({ places }) => {
+    [...shares.values()].map(({ places }, at) => {
+      const answer = answers[at];
       const all = [...places.values()];
       return items.finishTransaction({
         ...(all[0] as LogicalPartition),
         transaction,
         places: all,
+        generation: answer?.status === 'fulfilled' ? answer.value.generation : undefined,
+        majorityTimeoutMs,
         ...outcome,
       });
     });
+  const decided = decidedContextOf(engine, commit, shares);
   const answers = await Promise.allSettled(
     [...shares.values()].map(({ writes, places }) => {
       const unstaged = writes.filter((write) => 'change' in write);
       const [first, ...others] = places.values();
       const request = { transaction, retry, afterTime, participants, writeCount: writes.length, unstaged };
-      return items.prepareTransaction({ ...(first as LogicalPartition), others, ...request });
+      return items.prepareTransaction({ ...(first as LogicalPartition), others, ...request, ...decided });
     }),
   );
   const errors = answers.flatMap((answer): unknown[] =>
@@ -125,6 +131,18 @@ export async function commitAcrossShards(
     const message = `Not every shard has confirmed the transaction, which may still commit: ${error.message}`;
     throw new DatabaseError('RequestTimeout', message, { cause: error });
   }
+}
+
+/** The home of one container decides the whole transaction, also in the shards that do not hold it. */
+function decidedContextOf(
+  { resources }: Coordinated,
+  { isSerial = false, awaitsMajority }: CrossShardCommit,
+  shares: ReadonlyMap<number, Share>,
+): Pick<PrepareRequest, 'isSerial' | 'awaitsMajority'> {
+  const places = [...shares.values()].flatMap((share) => [...share.places.values()]);
+  if (places.some(({ path }) => resources.containerOf(path).term !== undefined))
+    return { awaitsMajority: awaitsMajority ?? true };
+  return isSerial ? { isSerial, awaitsMajority } : {};
 }
 
 function divide(

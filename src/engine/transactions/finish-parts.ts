@@ -5,7 +5,13 @@
  */
 import { forEachSteps, mapSteps, type Steps } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
-import { type CommitDecision, itemKey, JointCommit, type PartitionWriter } from '../../partition/index.ts';
+import {
+  type CommitDecision,
+  itemKey,
+  JointCommit,
+  type PartitionWriter,
+  type PrepareRecord,
+} from '../../partition/index.ts';
 import { pointRange } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change } from '../model-operations.ts';
@@ -27,11 +33,11 @@ export interface Finished {
 
 /** Aborts if there is no decision. The writes were checked when they were prepared, so this cannot fail. */
 export function finishParts(
-  id: string,
+  { id, generation }: Pick<PrepareRecord, 'id' | 'generation'>,
   parts: readonly OpenPart[],
   decision: CommitDecision | undefined,
 ): Finished {
-  const joint = new JointCommit();
+  const joint = new JointCommit({ isMarked: decision !== undefined && generation !== undefined, generation });
   for (const { partition, prepared } of parts) {
     // A child of a split has its parent's whole part, and logs the outcome even if no write is its own.
     const { epk } = prepared.scopes[0] as PreparedScope;

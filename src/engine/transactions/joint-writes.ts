@@ -77,7 +77,7 @@ export function transactMany(
     }
     requireOnlyAttempt(options, scope);
     physical[0]?.partition.writes.follow(scope.afterTime);
-    const joint = new JointCommit();
+    const joint = new JointCommit(scope.decision);
     const long = new LongTransaction();
     try {
       const parts = places.map((place) => partOf(joint, place, scope, mayYield ? long : undefined));

@@ -241,7 +241,7 @@ export class PreparedTransactions {
     void unfinished?.then(() => this.advance());
     const isReady = unfinished === undefined && this.#options.readyToWrite?.() === undefined;
     if (!isReady || !parts.every((part) => part !== undefined)) return false;
-    const finished = finishParts(record.id, parts, outcome === 'abort' ? undefined : outcome);
+    const finished = finishParts(record, parts, outcome === 'abort' ? undefined : outcome);
     // The partition reports a failed append itself.
     finished.durable.catch(() => undefined);
     this.#remove(transaction, finished);

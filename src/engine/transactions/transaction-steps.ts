@@ -154,6 +154,7 @@ async function commit(
     retry,
     afterTime,
     writeCount,
+    decision,
   }: Omit<CommitRequest, 'reads'> & Partial<CommitRequest>,
   ending?: JointEnding,
 ): Promise<JointResult> {
@@ -172,7 +173,7 @@ async function commit(
     // End the snapshot before the writes are applied, so that no old versions are kept for it.
     transactions.end(id);
   };
-  return transactMany(options, { others, retry, afterTime, ...first }, body, ending);
+  return transactMany(options, { others, retry, afterTime, decision, ...first }, body, ending);
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {

@@ -13,7 +13,7 @@ import { addAmounts } from '../../resource/index.ts';
 import { stored } from '../apply-write.ts';
 import { applyOperation } from '../conflict.ts';
 import { dotsOf, etagOf, type ItemState, isDeleted, visiblePut } from '../item-state.ts';
-import type { Delete, Expiry, ItemOperation, Put, Update } from '../operation.ts';
+import type { Delete, Expiry, ItemOperation, Put, Update, UpdateRole } from '../operation.ts';
 import {
   compareSteps,
   emptyHistory,
@@ -35,7 +35,7 @@ export function needsHistory(operation: ItemOperation): boolean {
   return operation.kind === 'put' && (operation.update ?? operation.overwrite) !== undefined;
 }
 
-export function record(state: ItemState, operation: ItemOperation): ItemState {
+export function record(state: ItemState, operation: ItemOperation, followsCancelled: boolean): ItemState {
   const history = state.history ?? emptyHistory(state);
   if (operation.kind === 'settle' || operation.kind === 'refer') {
     const register = applyOperation(history.register, operation);
@@ -50,11 +50,19 @@ export function record(state: ItemState, operation: ItemOperation): ItemState {
   const { role } = put.update;
   const rest = role.kind === 'cancellation' ? withoutStep(history, put, role.target) : history;
   if (isDeleted(put, history.register)) return rest === history ? state : stale(rest);
-  const next = withUpdate(rest, put);
+  // The put's body includes the cancelled write, and replay does not.
+  if (followsCancelled) return stale(withUpdate(rest, standingAlone(put), true));
+  const next = withUpdate(rest, put, false);
   // If the origin had seen everything that this region has, the put's body is already the result of replay.
   return hasSeenAll(put, rest, rest.steps)
     ? { siblings: [stored(put)], tombstones: [], history: next }
     : stale(next);
+}
+
+/** If the cancelled write had created the item, this update keeps it, as an upsert would. */
+function standingAlone(put: UpdatePut): UpdatePut {
+  if (put.update.role.kind !== 'plain') return put;
+  return { ...put, update: { ...put.update, role: { kind: 'creation', uniqueKey: undefined } } };
 }
 
 function stale(history: UpdateHistory): ItemState {
@@ -137,16 +145,18 @@ function withoutStep(history: UpdateHistory, put: UpdatePut, target: number): Up
   return { ...history, steps };
 }
 
-function withUpdate(history: UpdateHistory, put: UpdatePut): UpdateHistory {
+function withUpdate(history: UpdateHistory, put: UpdatePut, followsCancelled: boolean): UpdateHistory {
   const { role, turn } = put.update;
   const steps = history.steps.slice();
   let step: Step;
-  if (role.kind === 'run' && role.first !== put.dot.n) {
-    const at = steps.findLastIndex(
-      ({ dot, run }) => dot.origin === put.dot.origin && run?.first === role.first,
-    );
-    step = continued(steps[at], put, role.isInTrail);
-    steps[at] = step;
+  const isRepeat = role.kind === 'run' && role.first !== put.dot.n;
+  const runAt = isRepeat
+    ? steps.findLastIndex(({ dot, run }) => dot.origin === put.dot.origin && run?.first === role.first)
+    : -1;
+  // The beginning of the run may have been cancelled.
+  if (isRepeat && (runAt >= 0 || !followsCancelled)) {
+    step = continued(steps[runAt], put, role.isInTrail);
+    steps[runAt] = step;
   } else {
     step = stepOf(put, history);
     steps.splice(steps.findLastIndex((other) => compareSteps(other, step) < 0) + 1, 0, step);
@@ -178,18 +188,21 @@ function stepOf(put: UpdatePut, history: UpdateHistory): Step {
     // Copies, because a body is a view of a whole batch of the log.
     creation: role.kind === 'creation' ? { body: Buffer.from(body), uniqueKey: role.uniqueKey } : undefined,
     checkpoint: isCheckpoint ? Buffer.from(body) : undefined,
-    run: role.kind === 'run' ? runOf(put, role.isInTrail) : undefined,
+    run: role.kind === 'run' ? runOf(put, role) : undefined,
     isCancellation: role.kind === 'cancellation',
     reported: undefined,
     pins: undefined,
   };
 }
 
-function runOf({ dot, update: { program, turn } }: UpdatePut, isInTrail: boolean): Run {
+function runOf(
+  { dot, update: { program, turn } }: UpdatePut,
+  { first, isInTrail }: Extract<UpdateRole, { kind: 'run' }>,
+): Run {
   let trail = program.version && { count: 0, text: '' };
-  if (trail && isInTrail)
+  if (trail && isInTrail && first === dot.n)
     trail = extended(trail, { n: 0, turn: 0, amounts: amountsOf(program.instructions) });
-  return { first: dot.n, count: 1, lastTurn: turn, trail, isBroken: false, closedBy: undefined };
+  return { first, count: 1, lastTurn: turn, trail, isBroken: false, closedBy: undefined };
 }
 
 /** The run with one more repeat: amounts add up, and other instructions take the latest operands. */

@@ -7,6 +7,7 @@ import {
   EMPTY_ITEM,
   etagOf,
   type Fence,
+  followsCancelled,
   type Incarnation,
   type ItemOperation,
   type ItemState,
@@ -236,8 +237,16 @@ export class PartitionItems {
 
   #reportDiscards(before: ItemState, { itemKey, operation }: Change, after: ItemState): void {
     const isReceived = operation.dot.origin !== this.#options.origin;
-    if (isReceived && isRace(operation, before)) this.losses.races++;
-    if (!isFenced(this.#options.fences(), itemKey, operation.dot))
+    const fences = this.#options.fences();
+    const isCancelled = isFenced(fences, itemKey, operation);
+    if (
+      isReceived &&
+      !isCancelled &&
+      (isRace(operation, before) || followsCancelled(fences, before, operation))
+    )
+      this.losses.races++;
+    if (isCancelled && operation.isDecided) this.noteCancelled([itemKey]);
+    if (!isCancelled)
       reportDiscards(before, operation, after, (cause, dot) => this.losses.report(cause, itemKey, dot));
     else if (operation.kind === 'put' || operation.kind === 'delete')
       this.losses.report('failover', itemKey, operation.dot);
@@ -248,6 +257,11 @@ export class PartitionItems {
     for (const [key, state] of states)
       this.#setState(key, this.lookup(key), withContested(this.#derive(key, state), this.keepsHistory));
     this.judge();
+  }
+
+  /** The all-versions feed may have shown cancelled writes of these items, so each gets a notice. */
+  noteCancelled(keys: Iterable<ItemKey>): void {
+    if (this.keepsHistory) for (const key of keys) this.#unreported.add(key);
   }
 
   #setState(key: ItemKey, before: HeldItem | undefined, state: ItemState): void {
@@ -300,6 +314,10 @@ export class PartitionItems {
     if (this.#options.isRepeated(item.key)) return true;
     if (this.#unique === undefined) return false;
     return duplicatesOf(item, this.#unique).length > 0 || hiddenDuplicatesOf(item, this).length > 0;
+  }
+
+  get owesNotices(): boolean {
+    return this.#unreported.size > 0;
   }
 
   /** Takes a batch of the items that need a notice; undefined if none do. Takes none if `admit` throws. */

@@ -161,7 +161,7 @@ class AllVersions implements ChangeScan {
     for (const [place, { itemKey, operation }] of changes.entries()) {
       if (operation.kind === 'refer' || isWholeKey(itemKey) || !holds(this.#request.range, itemKey)) continue;
       if (operation.time < this.#request.since) continue;
-      if (isFenced(this.#partition.rollback.fences, itemKey, dot)) continue;
+      if (isFenced(this.#partition.rollback.fences, itemKey, operation)) continue;
       const item = glance(this.#partition, this.#store, itemKey);
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
       const shown = candidateOf(item);
@@ -210,7 +210,8 @@ class AllVersions implements ChangeScan {
    */
   #reportSteps(entry: Entry, lsn: Lsn, start: number): void {
     const { range, since } = this.#request;
-    const { dot, time } = (entry.changes[0] as Change).operation;
+    const { operation } = entry.changes[0] as Change;
+    const { dot, time } = operation;
     const told = this.told.splice(start);
     const own = told.filter(({ isEcho }) => !isEcho);
     const first = new Map(own.toReversed().map((one) => [one.key, one]));
@@ -222,7 +223,8 @@ class AllVersions implements ChangeScan {
     for (const one of own) if (!stepped.has(one.key)) this.told.push({ ...one, commit });
     const rewritten = new Set(steps.flatMap(({ key, isPatch }) => (isPatch ? [] : key)));
     for (const { key, kind, isPatch, assigned, body, earlier, isLast } of steps) {
-      if (!holds(range, key) || time < since || isFenced(this.#partition.rollback.fences, key, dot)) continue;
+      if (!holds(range, key) || time < since) continue;
+      if (isFenced(this.#partition.rollback.fences, key, operation)) continue;
       if (!isLast) this.bytes += body?.length ?? 0;
       // If the entry reports the item whole, one of its steps must too; see contested-items.ts.
       const isWhole = earlier === undefined && !rewritten.has(key) && !last.get(key)?.isPatch;
@@ -317,8 +319,7 @@ async function findEnded(
       if (!told.covers(peekDot(bytes))) continue;
       left -= 1;
       for (const { itemKey, operation } of decodeEntry(bytes).changes) {
-        if (operation.kind !== 'delete' || isFenced(partition.rollback.fences, itemKey, operation.dot))
-          continue;
+        if (operation.kind !== 'delete' || isFenced(partition.rollback.fences, itemKey, operation)) continue;
         for (const doubt of byKey.get(itemKey) ?? []) if (ends(operation, doubt)) ended.add(doubt);
       }
     }

@@ -4,7 +4,7 @@
  */
 import { mapSteps, type Steps } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import type { StoredPut } from '../../merge/index.ts';
+import { registerOf, type StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import type { Change, Entry } from '../codec/entry.ts';
@@ -43,6 +43,13 @@ function replacedBy(partition: Recorded): (change: Change) => Dot | undefined {
       operation.kind === 'put' || operation.kind === 'refer' ? partition.shown(item) : candidateOf(item);
     const isThere = !ended.has(itemKey);
     if (operation.kind === 'delete' || operation.kind === 'expire') ended.add(itemKey);
+    if (visible === undefined && operation.kind === 'settle' && operation.conflicts.length === 0)
+      return item && cancelledPutOf(item);
     return isThere ? visible?.dot : undefined;
   };
+}
+
+/** A notice tells readers that an item is gone whose creation a takeover has cancelled. */
+function cancelledPutOf({ state }: HeldItem): Dot | undefined {
+  return registerOf(state).conflicts?.findLast(({ fenced }) => fenced === 'put')?.dot;
 }

@@ -32,9 +32,10 @@ export function fencesOver(fences: readonly Fence[], { min, max }: EpkRange): Fe
 
 /** The fences that were set after `position`, and cancel writes that it had applied. */
 export function crossedFences(position: Position, fences: readonly Fence[]): Fence[] {
-  return fences.filter(
-    (fence) => fence.generation > position.fenceGeneration && position.vector.get(fence.origin) > fence.after,
-  );
+  return fences.filter(({ generation, origin, after, isOfTakeover }) => {
+    const writes = isOfTakeover ? position.decided : position.vector;
+    return generation > position.fenceGeneration && writes.get(origin) > after;
+  });
 }
 
 /** What a region keeps of a partition's past: checkpoints, and the log from the oldest of them on. */

@@ -10,7 +10,7 @@ import {
 } from '../../base/index.ts';
 import { type Dot, type HybridTime, VersionVector } from '../../causality/index.ts';
 import { LogDamagedError } from '../../log/index.ts';
-import type { ItemOperation } from '../../merge/index.ts';
+import type { ItemOperation, TermMark } from '../../merge/index.ts';
 import { decodeJointRecord, encodeJointRecord, type JointRecord } from './joint-record.ts';
 import {
   bodyOf,
@@ -57,7 +57,8 @@ import { decodeTwoPhaseRecord, encodeTwoPhaseRecord, type TwoPhaseRecord } from 
  * change the origin and n of the replaced version, or 0.
  * Format 4 has flags after the time (1 = replaced versions, 2 = retry record, 4 = joint record, and since
  * cluster version 2, 8 = two-phase record), and then those parts. Cluster version 3 adds 16: the retry record
- * ends with the incarnations that the entry creates.
+ * ends with the incarnations that the entry creates. Cluster version 4 adds 32: a generation of fences
+ * precedes the parts, and 64: the write is decided.
  */
 export interface Entry {
   /** At least one. All have the same dot, context and time; an item may be deleted and then put. */
@@ -84,7 +85,7 @@ export interface Change {
 }
 
 /** The part of an entry that can be read without decoding its changes. */
-export interface EntryHead {
+export interface EntryHead extends TermMark {
   readonly dot: Dot;
   readonly context: VersionVector;
   readonly time: HybridTime;
@@ -99,6 +100,9 @@ const PART_RETRY = 2;
 const PART_JOINT = 4;
 const PART_TWO_PHASE = 8;
 const PART_CREATED = 16;
+const PART_GENERATION = 32;
+const PART_DECIDED = 64;
+const PARTS_MAX = 2 * PART_DECIDED - 1;
 const NO_LINKS: EntryLinks = {};
 const WITH_STATEMENT = 128;
 
@@ -148,7 +152,8 @@ function writerWithHead(
   const parts =
     (retry === undefined ? 0 : PART_RETRY | (retry.created ? PART_CREATED : 0)) |
     (joint === undefined ? 0 : PART_JOINT) |
-    (twoPhase === undefined ? 0 : PART_TWO_PHASE);
+    (twoPhase === undefined ? 0 : PART_TWO_PHASE) |
+    (operation.generation === undefined ? 0 : PART_GENERATION | (operation.isDecided ? PART_DECIDED : 0));
   if (parts !== 0) writer.u8(FORMAT_WITH_PARTS);
   else writer.u8(replaced === undefined ? FORMAT : FORMAT_WITH_HISTORY);
   writer.u8(kind);
@@ -156,6 +161,7 @@ function writerWithHead(
   operation.context.encode(writer);
   writer.f64(operation.time);
   if (parts !== 0) writer.u8(parts | (replaced === undefined ? 0 : PART_REPLACED));
+  if (operation.generation !== undefined) writer.uint(operation.generation);
   if (replaced !== undefined) encodeReplaced(writer, replaced);
   if (retry !== undefined) encodeRetryRecord(writer, retry);
   if (joint !== undefined) encodeJointRecord(writer, joint);
@@ -213,8 +219,9 @@ function decodeReplaced(reader: ByteReader): (Dot | undefined)[] {
 export function peekEntry(bytes: Uint8Array): EntryHead {
   try {
     const reader = new ByteReader(bytes);
-    readKind(reader);
-    return readStamp(reader);
+    const { format } = readKind(reader);
+    const stamp = readStamp(reader);
+    return format === FORMAT_WITH_PARTS ? withMark(reader, stamp, reader.u8()) : stamp;
   } catch (error) {
     throw damaged(error);
   }
@@ -348,11 +355,11 @@ function readHead(reader: ByteReader): {
   readonly twoPhase: Entry['twoPhase'];
 } {
   const { format, kind } = readKind(reader);
-  const head = readStamp(reader);
+  const stamp = readStamp(reader);
   let parts = format === FORMAT_WITH_HISTORY ? PART_REPLACED : 0;
   if (format === FORMAT_WITH_PARTS) parts = reader.u8();
-  if (parts > (PART_REPLACED | PART_RETRY | PART_JOINT | PART_TWO_PHASE | PART_CREATED))
-    throw new LogDamagedError(`log entry has unknown parts ${parts}`);
+  if (parts > PARTS_MAX) throw new LogDamagedError(`log entry has unknown parts ${parts}`);
+  const head = withMark(reader, stamp, parts);
   const replaced = parts & PART_REPLACED ? decodeReplaced(reader) : undefined;
   const retry = parts & PART_RETRY ? decodeRetryRecord(reader, (parts & PART_CREATED) !== 0) : undefined;
   const joint = parts & PART_JOINT ? decodeJointRecord(reader) : undefined;
@@ -363,6 +370,11 @@ function readHead(reader: ByteReader): {
 function readStamp(reader: ByteReader): EntryHead {
   const dot = { origin: reader.uint(), n: reader.uint() };
   return { dot, context: VersionVector.decode(reader), time: reader.f64() };
+}
+
+function withMark(reader: ByteReader, stamp: EntryHead, parts: number): EntryHead {
+  if ((parts & PART_GENERATION) === 0) return stamp;
+  return { generation: reader.uint(), isDecided: parts & PART_DECIDED ? true : undefined, ...stamp };
 }
 
 function readKind(reader: ByteReader): { readonly format: number; readonly kind: number } {

@@ -4,11 +4,11 @@
  */
 import type { ByteReader, ByteWriter } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
-import type { Incarnation } from '../../merge/index.ts';
+import type { Incarnation, TermMark } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { type ItemKey, itemKey } from './item-key.ts';
 
-export interface KeyDeletionRecord {
+export interface KeyDeletionRecord extends TermMark {
   readonly epk: EffectivePartitionKey;
   /** The write that began the deletion. */
   readonly dot: Dot;
@@ -25,18 +25,28 @@ export function isWholeKey(key: ItemKey): boolean {
   return key.endsWith('//') && key.indexOf('/') === key.length - 2;
 }
 
+/** Set in the origin field, above every origin, if the generation of a decided deletion follows the dot. */
+const ORIGIN_DECIDED = 1024;
+
 export function encodeKeyDeletions(writer: ByteWriter, records: readonly KeyDeletionRecord[]): void {
   writer.uint(records.length);
-  for (const { epk, dot, bounds } of records) {
-    writer.string(epk).uint(dot.origin).uint(dot.n).uint(bounds.length);
+  for (const { epk, dot, bounds, isDecided, generation = 0 } of records) {
+    writer.string(epk).uint(dot.origin | (isDecided ? ORIGIN_DECIDED : 0));
+    writer.uint(dot.n);
+    if (isDecided) writer.uint(generation);
+    writer.uint(bounds.length);
     for (const bound of bounds) writer.uint(bound);
   }
 }
 
 export function decodeKeyDeletions(reader: ByteReader): KeyDeletionRecord[] {
-  return Array.from({ length: reader.uint() }, () => ({
-    epk: reader.string(),
-    dot: { origin: reader.uint(), n: reader.uint() },
-    bounds: Array.from({ length: reader.uint() }, () => reader.uint()),
-  }));
+  return Array.from({ length: reader.uint() }, (): KeyDeletionRecord => {
+    const [epk, origin] = [reader.string(), reader.uint()];
+    return {
+      epk,
+      dot: { origin: origin % ORIGIN_DECIDED, n: reader.uint() },
+      ...(origin >= ORIGIN_DECIDED && { isDecided: true, generation: reader.uint() }),
+      bounds: Array.from({ length: reader.uint() }, () => reader.uint()),
+    };
+  });
 }

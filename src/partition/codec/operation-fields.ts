@@ -9,12 +9,13 @@ import {
   encodePriority,
   type ItemOperation,
   type Put,
+  type TermMark,
 } from '../../merge/index.ts';
 import { decodePathEdits, encodePathEdits } from '../../resource/index.ts';
 import { decodeExtension, encodeExtension, hasExtension } from './put-extension.ts';
 
 /** What all operations of an entry share. */
-type Stamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
+type Stamp = Pick<ItemOperation, 'dot' | 'context' | 'time' | keyof TermMark>;
 
 export const KIND_PUT = 1;
 const KIND_DELETE = 2;
@@ -147,6 +148,7 @@ function decodePut(reader: ByteReader, head: Stamp): Put {
   const { dot, context, time } = head;
   // Built field by field, without a spread of `head`: every write passes here in every region.
   const put = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
+  if (head.generation !== undefined) Object.assign(put, head);
   if ((flags & MARKED) === 0) return put;
   const keeps = (flags & FLAG_KEEPS) === 0 ? undefined : (true as const);
   const isUnindexed = (flags & FLAG_UNINDEXED) === 0 ? undefined : (true as const);

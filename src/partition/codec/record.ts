@@ -49,6 +49,8 @@ export interface Position {
   readonly keyDeletions: readonly KeyDeletionRecord[];
   /** The partition's parts of commits across shards. */
   readonly twoPhase: TwoPhaseState;
+  /** The last decided write of each origin: a takeover can cancel no other. Replaced, and never changed. */
+  readonly decided: VersionVector;
 }
 
 export const START: Position = {
@@ -63,6 +65,7 @@ export const START: Position = {
   otherParts: [],
   keyDeletions: [],
   twoPhase: NO_TWO_PHASE_STATE,
+  decided: new VersionVector(),
 };
 
 const FORMAT = 1;
@@ -72,15 +75,17 @@ export function encodePosition(position: Position): Buffer {
   position.vector.encode(writer);
   writer.f64(position.time).uint(position.sequence);
   writer.uint(position.itemCount).uint(position.itemBytes).uint(position.unsettled);
-  const { fenceGeneration, otherParts, keyDeletions, twoPhase } = position;
+  const { fenceGeneration, otherParts, keyDeletions, twoPhase, decided } = position;
   // Each of these fields is written only if it, or a later one, is not empty.
-  const hasTwoPhase = twoPhase.prepared.length + twoPhase.committed.length > 0;
+  const hasDecided = decided.total() > 0;
+  const hasTwoPhase = twoPhase.prepared.length + twoPhase.committed.length > 0 || hasDecided;
   const hasDeletions = keyDeletions.length > 0 || hasTwoPhase;
   const hasParts = otherParts.length > 0 || hasDeletions;
   if (fenceGeneration > 0 || hasParts) writer.uint(fenceGeneration);
   if (hasParts) encodeOtherParts(writer, otherParts);
   if (hasDeletions) encodeKeyDeletions(writer, keyDeletions);
   if (hasTwoPhase) encodeTwoPhaseState(writer, twoPhase);
+  if (hasDecided) decided.encode(writer);
   return writer.finish();
 }
 
@@ -99,6 +104,7 @@ export function decodePosition(bytes: Uint8Array): Position {
     otherParts: reader.remaining === 0 ? [] : decodeOtherParts(reader),
     keyDeletions: reader.remaining === 0 ? [] : decodeKeyDeletions(reader),
     twoPhase: reader.remaining === 0 ? NO_TWO_PHASE_STATE : decodeTwoPhaseState(reader),
+    decided: reader.remaining === 0 ? START.decided : VersionVector.decode(reader),
   };
 }
 

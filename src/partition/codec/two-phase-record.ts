@@ -41,6 +41,8 @@ export interface PrepareRecord {
   readonly keys: readonly ItemKey[];
   /** The writes to this partition, in the engine's encoding. */
   readonly writes: Uint8Array;
+  /** For a decided transaction: the generation of fences that its commit entry carries, however late. */
+  readonly generation?: number | undefined;
 }
 
 /** The outcome of a transaction for which all shards have voted. */
@@ -74,8 +76,15 @@ export const NO_TWO_PHASE_STATE: TwoPhaseState = { prepared: [], committed: [] }
 
 const PHASES: readonly TwoPhaseRecord['phase'][] = ['prepare', 'commit', 'abort'];
 
+/** Added to the phase if a generation follows the id. */
+const WITH_GENERATION = 128;
+
 export function encodeTwoPhaseRecord(writer: ByteWriter, record: TwoPhaseRecord): void {
-  writer.u8(PHASES.indexOf(record.phase)).string(record.id);
+  const generation = record.phase === 'prepare' ? record.generation : undefined;
+  writer
+    .u8(PHASES.indexOf(record.phase) + (generation === undefined ? 0 : WITH_GENERATION))
+    .string(record.id);
+  if (generation !== undefined) writer.uint(generation);
   if (record.phase === 'commit') encodeParts(writer.uint(record.order), record.parts);
   if (record.phase !== 'prepare') return;
   encodeParts(writer.uint(record.vote.proposal), record.vote.parts);
@@ -86,13 +95,15 @@ export function encodeTwoPhaseRecord(writer: ByteWriter, record: TwoPhaseRecord)
 
 /** The writes are a view of the reader's bytes. @throws RangeError for an unknown phase. */
 export function decodeTwoPhaseRecord(reader: ByteReader): TwoPhaseRecord {
-  const [phase, id] = [PHASES[reader.u8()], reader.string()];
+  const code = reader.u8();
+  const [phase, id] = [PHASES[code % WITH_GENERATION], reader.string()];
   if (phase === undefined) throw new RangeError('a transaction record has an unknown phase');
   if (phase === 'abort') return { phase, id };
   if (phase === 'commit') return { phase, id, order: reader.uint(), parts: decodeParts(reader) };
   return {
     phase,
     id,
+    ...(code >= WITH_GENERATION && { generation: reader.uint() }),
     vote: { proposal: reader.uint(), parts: decodeParts(reader) },
     participants: decodeList(reader, () => ({ ...decodeKeys(reader), shard: reader.uint() })),
     keys: decodeList(reader, () => reader.string()),

@@ -69,7 +69,7 @@ export class KeyDeletions {
   }
 
   isCancelled({ record }: RunningDeletion): boolean {
-    return isFenced(this.#fences(), wholeKey(record.epk), record.dot);
+    return isFenced(this.#fences(), wholeKey(record.epk), record);
   }
 
   begin(record: KeyDeletionRecord): void {

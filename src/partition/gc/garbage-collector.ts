@@ -82,7 +82,7 @@ export class GarbageCollector {
       // The partition may have been dropped or split since the round began.
       if (partition.isEnded || partition.applied.isUnfinished) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
-      if (partition.items.unique !== undefined && stableIn(partition).total() > 0)
+      if (partition.items.owesNotices && stableIn(partition).total() > 0)
         await reportVisibility(partition, isOurs);
       if (partition.deletions.all.length > 0)
         await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });

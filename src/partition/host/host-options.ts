@@ -50,7 +50,7 @@ export interface PartitionHostOptions
    */
   readonly batchItems?: number;
   /** See PartitionOptions. Called for each write, because the consistency level can change. */
-  readonly admitWrite?: (partition: PartitionNumber, head: number) => void;
+  readonly admitWrite?: (partition: PartitionNumber, head: number, isDecided: boolean) => void;
   /** The memory for the vector indexes of all partitions, in bytes. Default 256 MiB. */
   readonly vectorBytesMax?: number;
   readonly warn?: ((message: string) => void) | undefined;

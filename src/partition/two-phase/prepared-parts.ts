@@ -60,10 +60,11 @@ export class PreparedParts {
   }
 
   /**
-   * Whether a failover has cancelled the entry. A record belongs to no item, so a fence's range is ignored.
+   * Whether a failover has cancelled the entry's record. That belongs to no item, so a fence's range is
+   * ignored. A takeover cancels only the writes of a commit entry, which still finishes its part.
    */
   isFenced(dot: Dot): boolean {
-    return this.#options.fences().some((fence) => isFenced([fence], fence.range.min, dot));
+    return this.#options.fences().some((fence) => isFenced([fence], fence.range.min, { dot }));
   }
 
   hasFinished(part: Pick<RequiredPart, 'id' | 'origin' | 'n'>): boolean {

@@ -50,6 +50,7 @@ export class AppliedPosition implements Position {
   fenceGeneration: number;
   keyDeletions: Position['keyDeletions'];
   twoPhase: TwoPhaseState;
+  decided: VersionVector;
   readonly #otherParts: OtherParts;
   readonly #origin: Origin;
   /**
@@ -79,6 +80,7 @@ export class AppliedPosition implements Position {
     this.fenceGeneration = start.fenceGeneration;
     this.keyDeletions = start.keyDeletions;
     this.twoPhase = start.twoPhase;
+    this.decided = start.decided;
     this.#otherParts = new OtherParts(start.otherParts);
     this.#origin = origin;
     this.#stride = 2 ** (descent?.moved?.splits ?? descent?.ancestors.length ?? 0);
@@ -134,9 +136,16 @@ export class AppliedPosition implements Position {
   }
 
   /** Advances by one entry. `isFollowed` is false if the entry's timestamp is too far ahead to be trusted. */
-  advance({ dot, time }: Pick<ItemOperation, 'dot' | 'time'>, isFollowed: boolean): void {
+  advance(
+    { dot, time, isDecided }: Pick<ItemOperation, 'dot' | 'time' | 'isDecided'>,
+    isFollowed: boolean,
+  ): void {
     this.lsn += 1;
     this.vector.advance(dot.origin, dot.n);
+    if (isDecided) {
+      this.decided = this.decided.clone();
+      this.decided.advance(dot.origin, dot.n);
+    }
     if (isFollowed) this.time = Math.max(this.time, time);
     else this.untrustedTime = Math.max(this.untrustedTime, time);
   }

@@ -1,9 +1,16 @@
 /**
  * Applies one write of a log entry to an item's merge state. A *failover fence* names the writes that a
- * failover at Strong has cancelled. A fenced put or delete never becomes visible, and is kept as a conflict
+ * failover or takeover has cancelled. A fenced put or delete never becomes visible, and is kept as a conflict
  * instead.
  */
-import { applyFenced, type Fence, type ItemState, isFenced, recordOperation } from '../../merge/index.ts';
+import {
+  applyFenced,
+  type Fence,
+  followsCancelled,
+  type ItemState,
+  isFenced,
+  recordOperation,
+} from '../../merge/index.ts';
 import type { Change } from '../codec/entry.ts';
 import { idIn } from '../codec/item-key.ts';
 
@@ -13,6 +20,6 @@ import { idIn } from '../codec/item-key.ts';
  */
 export function applyChange(state: ItemState, change: Change, fences: readonly Fence[]): ItemState {
   const { itemKey, operation } = change;
-  if (isFenced(fences, itemKey, operation.dot)) return applyFenced(state, operation, idIn(itemKey));
-  return recordOperation(state, operation);
+  if (isFenced(fences, itemKey, operation)) return applyFenced(state, operation, idIn(itemKey));
+  return recordOperation(state, operation, followsCancelled(fences, state, operation));
 }

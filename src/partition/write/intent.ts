@@ -80,3 +80,15 @@ export interface WriteOutcome {
   /** The write itself; undefined for a delete. Readers may see another sibling if conflicts stand. */
   readonly put: StoredPut | undefined;
 }
+
+/** Accompanies the writes of a request that one region decides, to the step that logs them. */
+export interface Decision {
+  /** The entries are marked as decided, so a takeover cancels them unless a majority has them. */
+  readonly isMarked: boolean;
+  /** Throws unless this region still decides the request. */
+  readonly admit?: (() => void) | undefined;
+  /** Set by the partition when it has made an entry for the request. */
+  hasEntry?: true;
+  /** For a prepared part: the generation of fences under which the region prepared it. */
+  readonly generation?: number | undefined;
+}

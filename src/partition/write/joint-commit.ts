@@ -23,6 +23,7 @@ import { commitOrRefuse, type OwnShare, placeOf } from '../long-commit/refusable
 import type { PartitionWriter } from '../partition-interfaces.ts';
 import { preparerOf } from '../two-phase/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
+import type { Decision } from './intent.ts';
 import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
 import { type EntryStamp, loggedRetry, noticeChanges } from './put-operation.ts';
 import { type CommitPoint, type Transaction, tooLarge } from './transaction.ts';
@@ -65,7 +66,12 @@ export interface Preparation extends Pick<PrepareRecord, 'id' | 'participants'>,
 
 export class JointCommit {
   readonly #shares = new Map<PartitionWriter, Share>();
+  readonly #decision: Decision | undefined;
   #time: HybridTime | undefined;
+
+  constructor(decision?: Decision) {
+    this.#decision = decision;
+  }
 
   /** The time of the entries; undefined until a partition has joined. */
   get time(): HybridTime | undefined {
@@ -89,7 +95,7 @@ export class JointCommit {
     const at = writes.commitPoint();
     this.#time ??= at.stamp.time;
     const stamp = { ...at.stamp, time: this.#time };
-    return { at: { ...at, stamp }, head: writes.headOf(stamp) };
+    return { at: { ...at, stamp }, head: writes.headOf(stamp, this.#decision) };
   }
 
   /** After a yield, lets it commit in this step. See `Transaction.moveTo`. */
@@ -117,8 +123,8 @@ export class JointCommit {
     if (written.length === 0) return this.settled();
     // What was read is in the shard's log already, so it will be durable before these entries are.
     const links = { parts: sumOf(written, ({ drafted }) => drafted.length) > 1 ? written.map(partOf) : [] };
-    for (const { partition } of written) partition.writes.admit();
-    const entries = admittedEntries(written, links);
+    for (const { partition } of written) partition.writes.admit(this.#decision);
+    const entries = admittedEntries(written, links, 1, this.#decision);
     if (
       mayYield &&
       isLong(
@@ -155,7 +161,7 @@ export class JointCommit {
     const all = this.#current();
     for (const { partition, changes } of parts) {
       partition.prepared.demandNoWaiters();
-      partition.writes.admit();
+      partition.writes.admit(this.#decision);
       partition.writes.admitEntry(changes);
     }
     const vote = { proposal, parts: all.map(preparedPartOf) };
@@ -163,7 +169,8 @@ export class JointCommit {
     const joint = { parts: all.length > 1 ? all.map(partOf) : [], steps: [] };
     const entries = all.map((one, at): Delivery => {
       const { keys, writes } = parts[at] as Preparation['parts'][number];
-      const twoPhase = { phase: 'prepare', ...transaction, vote, keys, writes } as const;
+      const mark = one.head.isDecided && { generation: one.head.generation };
+      const twoPhase = { phase: 'prepare', ...transaction, vote, keys, writes, ...mark } as const;
       const entry = { changes: orNotice(one, []), joint, twoPhase };
       return { ...entry, bytes: encodeEntry(entry) };
     });
@@ -225,11 +232,16 @@ function ownShareOf({ partition, head, range, drafted }: Share, { parts, twoPhas
 }
 
 /** @throws DatabaseError if a partition refuses the writes, or they exceed `fraction` of an entry's size. */
-function* admittedEntries(shares: readonly Share[], links: Links, fraction = 1): Steps<Delivery[]> {
+function* admittedEntries(
+  shares: readonly Share[],
+  links: Links,
+  fraction: number,
+  decision?: Decision,
+): Steps<Delivery[]> {
   const entries: Delivery[] = [];
   for (const share of shares) {
     const changes = yield* changesOf(share);
-    share.partition.writes.admitEntry(changes);
+    share.partition.writes.admitEntry(changes, decision);
     entries.push(yield* entryOf(share, orNotice(share, changes), links));
   }
   demandFit(shares, entries, fraction);

@@ -14,7 +14,7 @@ import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
 import { recorded, replacedSteps } from '../changes/history.ts';
-import { type Change, type Entry, encodeEntry, encodingSteps } from '../codec/entry.ts';
+import { type Change, encodeEntry, encodingSteps } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { wholeKey } from '../codec/key-deletion-record.ts';
 import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
@@ -23,7 +23,7 @@ import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
 import type { Delivery } from './delivery.ts';
-import type { Intent, WriteOutcome } from './intent.ts';
+import type { Decision, Intent, WriteOutcome } from './intent.ts';
 import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
 import {
   draftedChanges,
@@ -37,6 +37,7 @@ import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
 import {
   type CommitPoint,
+  type EntryRules,
   type LongDrafts,
   Transaction,
   type TransactionHost,
@@ -57,10 +58,13 @@ interface Host
     | 'retries'
     | 'prepared'
     | 'deletions'
+    | 'rollback'
   > {
   readonly replay: ReplayRules;
 }
 type Options = Pick<PartitionOptions, 'origin' | 'clock' | 'admitWrite' | 'admitEntry' | 'numberedFromMs'>;
+
+type Decide = (visible: StoredPut | undefined) => Intent;
 
 export class LocalWrites implements TransactionHost {
   readonly expiry: Host['expiry'];
@@ -100,25 +104,25 @@ export class LocalWrites implements TransactionHost {
   }
 
   /** See `PartitionWriter.write`. */
-  write(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
-    if (this.unique !== undefined) return this.#writeAlone(key, decide);
+  write(key: ItemKey, decide: Decide, decision?: Decision): Promise<WriteOutcome> {
+    if (this.unique !== undefined) return this.#writeAlone(key, decide, decision);
     try {
-      this.admit();
+      this.admit(decision);
     } catch (error) {
       return Promise.reject(error);
     }
     const before = this.lookup(key);
-    if (this.deletions.hides(before)) return this.#writeAlone(key, decide);
+    if (this.deletions.hides(before)) return this.#writeAlone(key, decide, decision);
     let intent: Intent;
     try {
       intent = decide(this.shown(before));
     } catch (error) {
       return this.#refuse(error, before?.lsn ?? 0);
     }
-    const operation = this.#stamp(before, intent);
+    const operation = this.#stamp(before, intent, decision);
     const changes = [{ itemKey: key, operation }];
     try {
-      this.admitEntry(changes);
+      this.admitEntry(changes, decision);
     } catch (error) {
       return Promise.reject(error);
     }
@@ -133,8 +137,9 @@ export class LocalWrites implements TransactionHost {
   }
 
   /** As `write`, in a transaction, to enforce unique keys or to delete a hidden item first. */
-  async #writeAlone(key: ItemKey, decide: (visible: StoredPut | undefined) => Intent): Promise<WriteOutcome> {
+  async #writeAlone(key: ItemKey, decide: Decide, decision: Decision | undefined): Promise<WriteOutcome> {
     const transaction = this.begin(epkOf(key));
+    transaction.decision = decision;
     try {
       transaction.write(key, decide(transaction.get(key)));
     } catch (error) {
@@ -178,13 +183,12 @@ export class LocalWrites implements TransactionHost {
   commitDrafts(
     drafts: readonly ItemDraft[],
     { stamp }: CommitPoint,
-    record?: Entry['retry'],
-    bytesMax = ENTRY_BYTES_MAX,
+    { retry, entryBytesMax: bytesMax = ENTRY_BYTES_MAX, decision }: EntryRules = {},
   ): Promise<Lsn> {
     const sequencer = this.#sequencer;
-    this.admit();
+    this.admit(decision);
     // Encode before applying, so that memory is unchanged if the entry cannot be made.
-    const entry = finish(this.#entrySteps(drafts, this.headOf(stamp), record));
+    const entry = finish(this.#entrySteps(drafts, this.headOf(stamp, decision), { retry, decision }));
     const expectedTail = sequencer.applied.lsn;
     if (entry.bytes.length > bytesMax) return this.#refuse(tooLarge(), expectedTail);
     sequencer.applyEntry(entry);
@@ -195,35 +199,25 @@ export class LocalWrites implements TransactionHost {
     return this.#sequencer.options.longCommitChanges;
   }
 
-  commitLong(
-    drafts: LongDrafts,
-    { stamp }: CommitPoint,
-    record: Entry['retry'],
-    bytesMax: number,
-  ): Promise<Lsn> {
-    this.admit();
-    const [sequencer, head] = [this.#sequencer, this.headOf(stamp)];
+  commitLong(drafts: LongDrafts, { stamp }: CommitPoint, rules: EntryRules): Promise<Lsn> {
+    this.admit(rules.decision);
+    const [sequencer, head] = [this.#sequencer, this.headOf(stamp, rules.decision)];
     const share = { sequencer, head, epk: drafts.epk };
-    const durable = commitOrRefuse([share], this.#longEntrySteps(drafts, head, record, bytesMax));
+    const durable = commitOrRefuse([share], this.#longEntrySteps(drafts, head, rules));
     const { lsn } = sequencer.applied;
     return durable.then(() => lsn);
   }
 
-  *#longEntrySteps(
-    drafts: LongDrafts,
-    head: EntryStamp,
-    record: Entry['retry'],
-    bytesMax: number,
-  ): Steps<Delivery[]> {
-    const entry = yield* this.#entrySteps(yield* drafts.steps, head, record);
-    if (entry.bytes.length > bytesMax) throw tooLarge();
+  *#longEntrySteps(drafts: LongDrafts, head: EntryStamp, rules: EntryRules): Steps<Delivery[]> {
+    const entry = yield* this.#entrySteps(yield* drafts.steps, head, rules);
+    if (entry.bytes.length > (rules.entryBytesMax ?? ENTRY_BYTES_MAX)) throw tooLarge();
     return [entry];
   }
 
-  *#entrySteps(drafts: readonly ItemDraft[], head: EntryStamp, record: Entry['retry']): Steps<Delivery> {
+  *#entrySteps(drafts: readonly ItemDraft[], head: EntryStamp, rules: EntryRules): Steps<Delivery> {
     const changes = yield* this.changeSteps([drafts], head);
-    this.admitEntry(changes);
-    const retry = loggedRetry(record, changes, this.#host);
+    this.admitEntry(changes, rules.decision);
+    const retry = loggedRetry(rules.retry, changes, this.#host);
     const replaced = yield* replacedSteps(changes, this.#host);
     return { changes, retry, bytes: yield* encodingSteps({ changes, replaced, retry }) };
   }
@@ -263,10 +257,10 @@ export class LocalWrites implements TransactionHost {
    * those of other regions up to the numbers `highest`. Resolves when that is durable.
    * @throws DatabaseError if the write is refused.
    */
-  deleteKey(epk: EffectivePartitionKey, highest: readonly Incarnation[]): Promise<void> {
-    this.admit();
+  deleteKey(epk: EffectivePartitionKey, highest: readonly Incarnation[], decision?: Decision): Promise<void> {
+    this.admit(decision);
     const others = highest.filter((number) => creatorOf(number) !== this.#options.origin);
-    const head = this.headOf(this.commitPoint().stamp);
+    const head = this.headOf(this.commitPoint().stamp, decision);
     const operation = { kind: 'delete' as const, ...head, incarnations: [...others, this.takeNumber()] };
     const changes = [{ itemKey: wholeKey(epk), operation }];
     this.#options.admitEntry?.(this.#host.number, changes);
@@ -280,12 +274,15 @@ export class LocalWrites implements TransactionHost {
   deleteHidden(keys: readonly ItemKey[]): Promise<Lsn> | undefined {
     const drafts = keys.map((key) => deleteDraft(key, this.lookup(key)));
     const hidden = drafts.filter(({ before }) => this.deletions.hides(before));
-    return hidden.length === 0 ? undefined : this.commitDrafts(hidden, this.commitPoint());
+    // These deletes must not outlast a deletion that a takeover cancels.
+    const decision = { isMarked: this.deletions.inForce.some(({ record }) => record.isDecided) };
+    return hidden.length === 0 ? undefined : this.commitDrafts(hidden, this.commitPoint(), { decision });
   }
 
   /**
-   * Logs a notice for a batch of the items that a unique key has hidden or revealed, so that the all-versions
-   * feed reports them. Undefined if there are none. A standby logs none: its origin is not `isOurs`.
+   * Logs a notice for a batch of the items that a unique key has hidden or revealed, or a takeover has rolled
+   * back, so that the all-versions feed reports them. Undefined if there are none. A standby logs none: its
+   * origin is not `isOurs`.
    * @throws DatabaseError if this region may not write now.
    */
   reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined {
@@ -303,16 +300,19 @@ export class LocalWrites implements TransactionHost {
   }
 
   /** Throws unless this region may make another write now. */
-  admit(): void {
+  admit(decision?: Decision): void {
     const { applied } = this.#sequencer;
     this.#sequencer.demandOpen();
-    this.#options.admitWrite?.(this.#host.number, applied.vector.get(this.#options.origin));
+    const head = applied.vector.get(this.#options.origin);
+    this.#options.admitWrite?.(this.#host.number, head, decision?.isMarked === true);
+    decision?.admit?.();
   }
 
   /** Throws unless this region may log these changes now. */
-  admitEntry(changes: readonly Change[]): void {
+  admitEntry(changes: readonly Change[], decision?: Decision): void {
     this.#host.prepared.demandFree(changes);
     this.#options.admitEntry?.(this.#host.number, changes);
+    if (decision !== undefined) decision.hasEntry = true;
   }
 
   async #refuse(error: unknown, basedOn: Lsn): Promise<never> {
@@ -320,15 +320,20 @@ export class LocalWrites implements TransactionHost {
     throw error;
   }
 
-  #stamp(before: HeldItem | undefined, intent: Intent): ItemOperation {
+  #stamp(before: HeldItem | undefined, intent: Intent, decision: Decision | undefined): ItemOperation {
     const { origin, n, time, partition } = this.commitPoint().stamp;
     const incarnation = this.shown(before)?.incarnation ?? this.takeNumber();
     const stamp = { origin, n, time, partition, incarnation };
-    return intendedOperation(this.headOf(stamp), { before, intent }, stamp, this.#host.replay);
+    return intendedOperation(this.headOf(stamp, decision), { before, intent }, stamp, this.#host.replay);
   }
 
   /** What the operations of the next entry share. */
-  headOf({ origin, n, time }: CommitPoint['stamp']): EntryStamp {
-    return { dot: { origin, n }, context: this.#sequencer.applied.vector.clone(), time };
+  headOf({ origin, n, time }: CommitPoint['stamp'], decision?: Decision): EntryStamp {
+    const { vector, fenceGeneration: generation } = this.#sequencer.applied;
+    const head = { dot: { origin, n }, context: vector.clone(), time };
+    if (decision?.isMarked)
+      return { isDecided: true, generation: decision.generation ?? generation, ...head };
+    const followsTakeover = generation > 0 && this.#host.rollback.fences.some((fence) => fence.isOfTakeover);
+    return followsTakeover ? { generation, ...head } : head;
   }
 }

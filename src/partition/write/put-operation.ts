@@ -34,6 +34,7 @@ import {
   planUpdate,
   rankedCreateOf,
   type StoredPut,
+  type TermMark,
   type UpdateRole,
   visiblePut,
   withTails,
@@ -57,7 +58,7 @@ import type { ItemDraft } from './item-draft.ts';
 import type { ReplayRules } from './replay-rules.ts';
 
 /** What the operations of one entry share. */
-export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time'>;
+export type EntryStamp = Pick<ItemOperation, 'dot' | 'context' | 'time' | keyof TermMark>;
 
 /** Access to the current state of the items. */
 interface Items {
@@ -91,6 +92,7 @@ function putOperation(
   const patch =
     isReplayed || hasHistory || isAlone ? undefined : patchOf(head, { covered, edits, fields }, replay);
   const put = { kind: 'put' as const, dot, context, time, incarnation, priority, ttl, patch, body };
+  if (head.generation !== undefined) Object.assign(put, head);
   if (!isUnmarked(fields))
     Object.assign(put, marksOf(fields), fields.keeps && { losers: keptLosers(covered) });
   if (isWhole && fields.isUpdate) Object.assign(put, { isUpdate: undefined });

@@ -16,7 +16,14 @@
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { type Dot, type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import { type Attempt, type Fence, isElsewhere, isFenced, type Repeat } from '../../merge/index.ts';
+import {
+  type Attempt,
+  type Fence,
+  isElsewhere,
+  isFenced,
+  type Repeat,
+  type TermMark,
+} from '../../merge/index.ts';
 import { type Store, type StoreBatch, scanBatches } from '../../store/index.ts';
 import type { Change } from '../codec/entry.ts';
 import {
@@ -47,7 +54,7 @@ const NO_RESULT = new Uint8Array();
 export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
 
 /** `time` is 0 if the stored record has none; `itemKey` then has no id. */
-interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'>, Attempt {
+interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'>, Attempt, TermMark {
   /** Whether all regions track a repeat by this attempt; see `RetryRecord.created`. */
   readonly isTracked: boolean;
   /** Whether the other partitions have a witness of this attempt; see retry-witness.ts. */
@@ -107,7 +114,7 @@ export class RetryTable {
   /** Like `find`, for a NoSQL request. */
   findRequest(id: string): Pick<Executed, 'result' | 'dot' | 'time'> | undefined {
     const executed = this.#at(requestKey(id));
-    return executed && !isFenced(this.#fences(), executed.itemKey, executed.dot) ? executed : undefined;
+    return executed && !isFenced(this.#fences(), executed.itemKey, executed) ? executed : undefined;
   }
 
   #findIn({ session: id, sequence, statement }: RetryKey): EarlierOutcome | undefined {
@@ -116,7 +123,7 @@ export class RetryTable {
     if (session.sequence > sequence) return 'superseded';
     const executed = this.#executedIn(id, session)[statement];
     if (executed === undefined || isWitness(executed)) return undefined;
-    if (isFenced(this.#fences(), executed.itemKey, executed.dot)) return undefined;
+    if (isFenced(this.#fences(), executed.itemKey, executed)) return undefined;
     return { writeCount: executed.writeCount, result: executed.result };
   }
 
@@ -151,7 +158,7 @@ export class RetryTable {
 
   /** Whether a failover has cancelled one of the attempts, so that nothing is left to undo. */
   isFenced({ first, retry }: Repeat): boolean {
-    return [first, retry].some(({ itemKey, dot }) => isFenced(this.#fences(), itemKey, dot));
+    return [first, retry].some((attempt) => isFenced(this.#fences(), attempt.itemKey, attempt));
   }
 
   #attemptOf(key: RetryKey): Executed | undefined {
@@ -206,7 +213,7 @@ export class RetryTable {
   }
 
   #file(key: RetryKey, executed: Executed): void {
-    if (isFenced(this.#fences(), executed.itemKey, executed.dot)) return;
+    if (isFenced(this.#fences(), executed.itemKey, executed)) return;
     const isLater = key.statement >= PAGE_STATEMENTS;
     const head = isLater ? (this.#sessions.get(key.session) ?? this.#load(key.session)) : undefined;
     if (head?.sequence === key.sequence) this.#addTo(inPage(key), executed, head);
@@ -343,6 +350,8 @@ function executedOf(record: RetryRecord, { itemKey, operation }: Change): Execut
     created,
     isTracked: record.created !== undefined,
     hasWitnesses: false,
+    isDecided: operation.isDecided,
+    generation: operation.generation,
   };
 }
 
@@ -364,22 +373,27 @@ function inTrail({ session, sequence, statement }: RetryKey, isTracked: boolean)
 const ORIGIN_TRACKED = 1024;
 const ORIGIN_CREATED = 2048;
 const ORIGIN_WITNESSED = 4096;
+const ORIGIN_DECIDED = 8192;
 
 /**
  * Time, sequence, then to the end: statement, write count, result, origin, n, item key and time. A record may
  * have an effective partition key, which holds no slash, in place of the last two. That of an insert ends
- * with the incarnation.
+ * with the incarnation, and that of a decided write then with its generation of fences.
  */
 function encodeSession({ time, sequence, executed }: Session, isWanted?: (one: Executed) => boolean): Buffer {
   const writer = new ByteWriter(64).f64(time).uint(sequence);
   executed?.forEach((one, statement) => {
     if (isWanted?.(one) === false) return;
     const { writeCount, result, dot, itemKey, time, created, isTracked, hasWitnesses } = one;
-    const flags = (isTracked ? ORIGIN_TRACKED : 0) | (created === undefined ? 0 : ORIGIN_CREATED);
+    const flags =
+      (isTracked ? ORIGIN_TRACKED : 0) |
+      (created === undefined ? 0 : ORIGIN_CREATED) |
+      (one.isDecided ? ORIGIN_DECIDED : 0);
     writer.uint(statement).uint(writeCount).bytes(result);
     writer.uint(dot.origin | flags | (hasWitnesses ? ORIGIN_WITNESSED : 0)).uint(dot.n);
     writer.string(itemKey).f64(time);
     if (created !== undefined) writer.uint(created);
+    if (one.isDecided) writer.uint(one.generation ?? 0);
   });
   return writer.finish();
 }
@@ -406,5 +420,7 @@ function decodeStatement(reader: ByteReader): [statement: number, executed: Exec
   const created = origin & ORIGIN_CREATED ? reader.uint() : undefined;
   const isTracked = (origin & ORIGIN_TRACKED) !== 0;
   const hasWitnesses = (origin & ORIGIN_WITNESSED) !== 0;
-  return [statement, { writeCount, result, dot, itemKey, time, created, isTracked, hasWitnesses }];
+  const executed = { writeCount, result, dot, itemKey, time, created, isTracked, hasWitnesses };
+  if (origin & ORIGIN_DECIDED) Object.assign(executed, { isDecided: true, generation: reader.uint() });
+  return [statement, executed];
 }

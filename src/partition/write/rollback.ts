@@ -2,14 +2,15 @@
  * Undoes writes that a partition had applied before they were fenced (decision 073). The log stays as it is:
  * the items that those writes changed are computed again from it.
  *
- * A forced failover at Strong cancels the lost write region's unacknowledged writes. A *failover fence* names
- * them, and the account's fence *generation* rises. A partition whose own generation is lower finds the
- * cancelled entries that it has applied, and replays their items from a checkpoint that has none of them.
+ * A forced failover at Strong cancels the lost write region's unacknowledged writes, and a takeover those
+ * that a deposed region has decided. A *failover fence* names them, and the account's fence *generation*
+ * rises. A partition whose own generation is lower finds the cancelled entries that it has applied, and
+ * replays their items from a checkpoint that has none of them.
  */
 import type { Lsn } from '../../log/index.ts';
 import { EMPTY_ITEM, type Fence, type ItemState, isFenced } from '../../merge/index.ts';
 import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
-import { decodeEntry, itemKeysIn, peekDot, peekLinks } from '../codec/entry.ts';
+import { decodeEntry, itemKeysIn, peekDot, peekEntry, peekLinks } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { TwoPhaseState } from '../codec/two-phase-record.ts';
@@ -96,9 +97,9 @@ export class Rollback {
     const keys = new Set<ItemKey>();
     let hasTwoPhase = false;
     await this.#scan(Math.min(...starts.map(({ first }) => first)), (entry) => {
-      const dot = peekDot(entry);
-      for (const key of itemKeysIn(entry)) if (isFenced(fences, key, dot)) keys.add(key);
-      hasTwoPhase ||= prepared.isFenced(dot) && peekLinks(entry).twoPhase !== undefined;
+      const head = peekEntry(entry);
+      for (const key of itemKeysIn(entry)) if (isFenced(fences, key, head)) keys.add(key);
+      hasTwoPhase ||= prepared.isFenced(head.dot) && peekLinks(entry).twoPhase !== undefined;
     });
     return { keys: [...keys].filter((key) => this.#partition.holds(key) && !isWholeKey(key)), hasTwoPhase };
   }

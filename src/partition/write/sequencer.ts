@@ -33,7 +33,7 @@ interface Host extends Pick<PartitionReader, 'holds' | 'retries' | 'deletions' |
 
 /** What must be known of an entry to give it an LSN. */
 export interface EntryPlace extends Pick<Entry, 'joint' | 'twoPhase'> {
-  readonly head: Pick<ItemOperation, 'dot' | 'time'>;
+  readonly head: Pick<ItemOperation, 'dot' | 'time' | 'isDecided'>;
   /** 1 for an entry that is not made yet. The position's time is then final only once it is applied. */
   readonly changeCount: number;
 }
@@ -65,7 +65,7 @@ export class Sequencer {
   }
 
   /** Assigns the next LSN to an entry. The caller must apply its changes in the same synchronous step. */
-  advance(operation: Pick<ItemOperation, 'dot' | 'time'>, isFollowed = true): void {
+  advance(operation: EntryPlace['head'], isFollowed = true): void {
     this.applied.advance(operation, isFollowed);
     this.durable.begin(this.applied.lsn, operation.dot);
   }
@@ -75,7 +75,8 @@ export class Sequencer {
     this.watches.note(key);
     if (operation.kind !== 'delete' || !isWholeKey(key)) return this.#items.apply(key, before, operation);
     for (const bound of operation.incarnations) this.applied.noteNumber(bound);
-    this.#host.deletions.begin({ epk: epkOf(key), dot: operation.dot, bounds: operation.incarnations });
+    const { dot, incarnations: bounds, isDecided, generation } = operation;
+    this.#host.deletions.begin({ epk: epkOf(key), dot, bounds, ...(isDecided && { isDecided, generation }) });
     return undefined;
   }
 
@@ -90,12 +91,12 @@ export class Sequencer {
     if (entry.twoPhase !== undefined) this.#host.prepared.apply(entry.twoPhase, place.head.dot);
   }
 
-  #place({ head: { dot, time: first }, changeCount, joint }: EntryPlace): void {
+  #place({ head: { dot, time: first, isDecided }, changeCount, joint }: EntryPlace): void {
     const time = tickOf(first, changeCount - 1);
     const isOwn = dot.origin === this.options.origin;
     if (isOwn) this.options.clock.resumeAfter(time);
     // A timestamp too far ahead stays out of the position, so the clock also ignores it after a restart.
-    this.advance({ dot, time }, isOwn || this.options.clock.observe(time));
+    this.advance({ dot, time, isDecided }, isOwn || this.options.clock.observe(time));
     if (joint?.parts.length) this.applied.noteParts(dot.origin, joint.parts);
   }
 

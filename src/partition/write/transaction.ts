@@ -32,7 +32,7 @@ import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import { planAhead } from '../look-ahead/own-writes.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
-import type { Intent, PutIntent, Stamp } from './intent.ts';
+import type { Decision, Intent, PutIntent, Stamp } from './intent.ts';
 import {
   DRAFT_WORK,
   draftOf,
@@ -75,22 +75,14 @@ export interface TransactionHost {
   /** Undefined when the container has no unique keys. */
   readonly unique: UniqueIndex | undefined;
   /** Applies and logs the drafts as one entry at `commitPoint`, which must still be current. */
-  commitDrafts(
-    drafts: readonly ItemDraft[],
-    commitPoint: CommitPoint,
-    retry?: RetryRecord,
-    bytesMax?: number,
-  ): Promise<Lsn>;
+  commitDrafts(drafts: readonly ItemDraft[], commitPoint: CommitPoint, rules: EntryRules): Promise<Lsn>;
   /** With this many drafts, a commit that may yield calls `commitLong`. */
   readonly longCommitChanges: number;
   /** Like `commitDrafts`, but only the entry's LSN is taken in this step. */
-  commitLong(
-    drafts: LongDrafts,
-    at: CommitPoint,
-    retry: RetryRecord | undefined,
-    bytesMax: number,
-  ): Promise<Lsn>;
+  commitLong(drafts: LongDrafts, at: CommitPoint, rules: EntryRules): Promise<Lsn>;
 }
+
+export type EntryRules = Partial<Pick<Transaction, 'retry' | 'entryBytesMax' | 'decision'>>;
 
 export interface LongDrafts {
   readonly epk: EffectivePartitionKey;
@@ -117,6 +109,8 @@ export class Transaction {
   readonly epk: EffectivePartitionKey;
   /** Logged with the writes, if there are any. */
   retry: RetryRecord | undefined;
+  /** Set for the writes of a request that one region decides. */
+  decision: Decision | undefined;
   /** Raised by a writer of large items. */
   entryBytesMax = ENTRY_BYTES_MAX;
   /** Set for prepared writes, which cannot fail. The merge rules then choose a unique value's holder. */
@@ -309,8 +303,8 @@ export class Transaction {
     const steps = this.draftSteps(puts);
     const durable =
       mayYield && count >= host.longCommitChanges
-        ? host.commitLong({ epk: this.epk, steps }, at, this.retry, this.entryBytesMax)
-        : host.commitDrafts(finish(steps), at, this.retry, this.entryBytesMax);
+        ? host.commitLong({ epk: this.epk, steps }, at, this)
+        : host.commitDrafts(finish(steps), at, this);
     return durable.then((lsn) => ({ lsn, puts }));
   }
 

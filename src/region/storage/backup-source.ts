@@ -16,6 +16,7 @@ import { stageCheckpoint, stageEntries } from './backup-staging.ts';
 import { PIECE_BYTES } from './copy-blob.ts';
 import type { SeedSource } from './seed-source.ts';
 import type { StorageContext } from './storage-options.ts';
+import { mayRollBack } from './trim-announcer.ts';
 import type { Trimmer } from './trimmer.ts';
 
 /** A region's answer to one request of a backup; see BackupRequest. */
@@ -79,14 +80,23 @@ function demandCheckpoints({ host }: StorageContext): void {
   }
 }
 
-function listingOf({ directory, log, host, catalog }: StorageContext, { deleted }: Trimmer): RegionListing {
+function listingOf(context: StorageContext, { deleted }: Trimmer): RegionListing {
+  const { directory, log, host, catalog } = context;
   const listed = Object.values(directory.state.containers).flatMap((container) => [...numbersOf(container)]);
   const numbers = [...new Set([...listed, ...deleted.keys(), ...log.partitions()])];
   const describe = ({ name, sizeBytes }: Checkpoint) => ({ name, sizeBytes });
-  const histories = numbers.flatMap((number) => host.get(number)?.history ?? []);
+  const partitions = numbers.flatMap((number) => host.get(number) ?? []);
+  const histories = partitions.map(({ history }) => history);
+  // Pruning deletes the entries before a checkpoint, which a restore needs if a fence cancels a part of it.
+  const newest = partitions.flatMap((partition) =>
+    partition.history
+      .checkpoints()
+      .slice(-1)
+      .filter((one) => !mayRollBack(context, partition, one)),
+  );
   // The shard may not know yet that a move has ended, or may still be opening the partition.
   const { containers } = directory.state;
-  const records = Object.values(containers).flatMap(({ partitions }) => partitions);
+  const records = Object.values(containers).flatMap((container) => container.partitions);
   const moving = movesOf(directory.state).flatMap(partsOf);
   const arriving = [...records, ...moving.map(({ copy }) => copy)].filter(
     ({ number, formerLineages }) => formerLineages && !host.get(number) && log.head(number) > 1,
@@ -97,6 +107,6 @@ function listingOf({ directory, log, host, catalog }: StorageContext, { deleted 
       .flatMap((history) => (history.base.lsn > 0 ? history.checkpoints().slice(0, 1) : []))
       .concat(arriving.flatMap(({ number }) => catalog.of(number).slice(0, 1)))
       .map(describe),
-    newest: histories.flatMap((history) => history.checkpoints().slice(-1)).map(describe),
+    newest: newest.map(describe),
   };
 }

@@ -58,6 +58,8 @@ export interface StorageContext extends StorageOptions {
   readonly stableIn: (partition: PartitionReader) => VersionVector;
   /** At Strong, the writes that no failover cancels; undefined at the other levels. */
   readonly committedIn: (partition: PartitionNumber) => VersionVector | undefined;
+  /** What another region has reported to hold, in any epoch. */
+  readonly knownOf: (partition: PartitionNumber, origin: Origin) => VersionVector;
   /** What the other regions have reported to hold. */
   readonly reports: (partition: PartitionNumber) => ReadonlyMap<Origin, VersionVector> | undefined;
   /** Notes that another region is about to receive these writes outside replication, in a seed. */

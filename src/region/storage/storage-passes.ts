@@ -38,7 +38,10 @@ const GATHER_MS = 100;
 const DOWNLOAD_TICKS = 3600;
 
 /** The parts of a region that exist only after its storage does. */
-export type RegionParts = Pick<StorageContext, 'runtime' | 'origin' | 'host' | 'stableIn' | 'committedIn'> & {
+export type RegionParts = Pick<
+  StorageContext,
+  'runtime' | 'origin' | 'host' | 'stableIn' | 'committedIn' | 'knownOf'
+> & {
   readonly replication: () => Replication | undefined;
   readonly isLost: LackingPartsOptions['isLost'];
 };

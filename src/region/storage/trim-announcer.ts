@@ -10,9 +10,12 @@
 import {
   type AnnouncedTrim,
   type ContainerRecord,
+  majorityOf,
+  needsMajority,
   type PartitionRecord,
   regionsTrimmedPast,
   type TrimCommand,
+  writeRegions,
 } from '../../account/index.ts';
 import { type Origin, VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
@@ -47,11 +50,30 @@ export function isFenced({ rollback }: PartitionReader, { position }: Checkpoint
 
 /** Whether a failover, past or under way, may need the log before the checkpoint. */
 export function mayRollBack(
-  { directory }: StorageContext,
+  context: StorageContext,
   partition: PartitionReader,
   checkpoint: Checkpoint,
 ): boolean {
-  return directory.state.fencing.isDue || partition.rollback.isDue || isFenced(partition, checkpoint);
+  const { isDue, deposedAt } = context.directory.state.fencing;
+  if (isDue || deposedAt !== undefined || partition.rollback.isDue) return true;
+  return isFenced(partition, checkpoint) || !isConfirmed(context, partition, checkpoint);
+}
+
+/** Whether a majority is known to have the checkpoint's decided writes, so that no takeover cancels them. */
+function isConfirmed(context: StorageContext, partition: PartitionReader, { position }: Checkpoint): boolean {
+  const { directory, origin: self, knownOf } = context;
+  if (position.decided.total() === 0 || !needsMajority(directory.state)) return true;
+  const voters = writeRegions(directory.state).map(({ origin }) => origin);
+  const horizon = context.host.get(partition.number)?.stored.horizon;
+  return [...position.decided.entries()].every(([writer, n]) => {
+    const dot = { origin: writer, n };
+    const has = (origin: Origin): boolean =>
+      origin === self ||
+      origin === writer ||
+      horizon?.heardOf(origin)?.covers(dot) === true ||
+      knownOf(partition.number, origin).covers(dot);
+    return voters.filter(has).length >= majorityOf(voters.length);
+  });
 }
 
 /**

@@ -44,6 +44,7 @@ export class Levels {
   readonly leases: ReadLeases;
   readonly #options: LevelsOptions;
   readonly #replicationLag: ReplicationLag;
+  readonly #reportListeners = new Set<(partition: PartitionNumber) => void>();
   #demand: LevelDemand;
   #hasBegun: boolean;
 
@@ -148,6 +149,7 @@ export class Levels {
     }
     this.commits.recompute(partition);
     this.staleness.reported();
+    for (const listener of this.#reportListeners) listener(partition);
     return true;
   }
 
@@ -237,6 +239,16 @@ export class Levels {
     const rows = this.reports.rows(partition);
     const told = others.filter((origin) => origin !== self).map((origin) => rows.get(origin));
     return [table.get(partition)?.vector, ...told];
+  }
+
+  /** Whether the region has reported these writes in the present membership epoch. */
+  hasReported(partition: PartitionNumber, origin: Origin, writes: VersionVector): boolean {
+    return this.reports.rows(partition).get(origin)?.coversAll(writes) === true;
+  }
+
+  onReported(listener: (partition: PartitionNumber) => void): () => void {
+    this.#reportListeners.add(listener);
+    return () => this.#reportListeners.delete(listener);
   }
 
   /** The writes that another region is known to have had on its disk. */

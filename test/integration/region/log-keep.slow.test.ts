@@ -462,3 +462,20 @@ test('the limit does not shorten a retention, and a retention does not delay a s
   deployment.heal();
   await expectEverywhere({ own: 1, missed: 1 });
 });
+
+test('a deposed decider trims nothing past its unconfirmed write, and so can roll it back', async () => {
+  await open({ regions: ['A', 'B', 'C'] });
+  await write('A', 'stock', 'confirmed');
+  await run(1_000);
+  deployment.watchDeciders();
+  deployment.isolate('A');
+  const body = Buffer.from(JSON.stringify({ id: 'stock', pk: 'p', value: 'unconfirmed' }));
+  const decided = deployment.items('A').upsert({ ...KEY, body, isSerial: true });
+  const refusal = decided.catch(({ code }) => code);
+  await churn(['A'], 16);
+  expect([await refusal, position('A').trimmed <= 1]).toEqual(['RequestTimeout', true]);
+  deployment.heal();
+  await expectEverywhere({ stock: 'confirmed', filler: 'x'.repeat(1000) });
+  await churn(['A'], 4);
+  expect(position('A').trimmed).toBeGreaterThan(2);
+});

@@ -14,8 +14,9 @@ const order = async (cluster, action, body) =>
 const cutShard = (cluster, shard) => cluster.cut([cluster.leader('A', shard)], [cluster.leader('B', shard)]);
 
 /** Shard 1 prepares, but learns the outcome neither from the coordinator nor from shard 0. */
-const keepInDoubt = () =>
+const keepInDoubt = (region = undefined) =>
   intercept((call, send) => {
+    if (call.region !== (region ?? call.region)) return send();
     if (call.name === 'finishTransaction' && call.shard === 1 && !call.request.isTentative) return NEVER;
     return call.name === 'parts' && call.rest[0].kind === 'vote' ? Promise.resolve('unreached') : send();
   });
@@ -192,3 +193,24 @@ test('below Strong, a part that a forced failover loses is reported, and follows
     await cluster.until(async () => (await balances('B1'))[1] === 110);
     expect(await balances()).toEqual([90, 110]);
   }));
+
+test.each(['has committed in both shards', 'is in doubt in one shard'])(
+  'a transaction of a deposed home that %s is cancelled whole',
+  (state) =>
+    playTransfers({}, async ({ cluster, stage, balances, preparedIn }) => {
+      const setHome = (region, more = {}) =>
+        cluster.manage('B1', 'POST', '/homes', { database: 'mongo', region, ...more });
+      expect((await setHome('A')).status).toBe(200);
+      const statement = await stage();
+      const learn = state.includes('doubt') ? keepInDoubt('A') : () => undefined;
+      const heal = cluster.isolate(['A1', 'A2']);
+      await expect(statement(COMMIT)).rejects.toThrow();
+      await cluster.sleep(15_000);
+      await (await stage((await connectTo(cluster, 'B1')).run))(COMMIT);
+      learn();
+      heal();
+      await cluster.sleep(30_000);
+      for (const node of ['A1', 'B1', 'C1']) expect(await balances(node)).toEqual([90, 110]);
+      expect([0, 1].flatMap((shard) => preparedIn('A', shard))).toEqual([]);
+    }),
+);

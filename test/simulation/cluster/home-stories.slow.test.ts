@@ -101,21 +101,66 @@ test.each([
 );
 
 test.each([
-  ['automatically', { automaticFailover: true }, undefined],
-  ['when it is taken offline', {}, ['/regions/offline', { region: 'B' }]],
-  ['when it is removed by force', {}, ['/regions/remove', { region: 'B', force: true }]],
-])('a lost home moves by priority %s, and is reported', (_, plan, request) =>
-  play(plan, async ({ cluster, ask, flowsIn }) => {
+  ['when it is taken offline', ['/regions/offline', { region: 'B' }]],
+  ['when it is removed by force', ['/regions/remove', { region: 'B', force: true }]],
+])('a lost home moves by priority %s, and is reported', (_, request) =>
+  play({}, async ({ cluster, ask, flowsIn, expectExact }) => {
     await ask('PATCH', '/account', { regions: ['C', 'B', 'A'] });
     cluster.isolate(['B1', 'B2']);
     await cluster.sleep(15_000);
-    if (request) expect(await ask('POST', ...request)).toMatchObject({ homes: homeIn('C') });
+    expect(await ask('POST', ...request)).toMatchObject({ homes: homeIn('C') });
     await flowsIn('A', 'C');
     await cluster.until(async () => (await ask('GET', '/failovers')).length > 0);
     expect(await ask('GET', '/failovers')).toMatchObject([{ region: 'B', shard: null, homes: homeIn('C') }]);
     expect(await ask('GET', '/homes')).toEqual(homeIn('C'));
+    expectExact();
   }),
 );
+
+test.each([
+  ['from all nodes and the directory', 1, (cluster) => cluster.isolate(['B1', 'B2'])],
+  ['from all nodes and the directory', 2, (cluster) => cluster.isolate(['B1', 'B2'])],
+  ['from the other regions', 2, (cluster) => cluster.cut(['B1', 'B2'], ['A1', 'A2', 'C1', 'C2'])],
+])('a home that is cut %s, with %i shards, is deposed and returns', (how, shards, cut) =>
+  play({ shards, automaticFailover: true }, async ({ cluster, ask, flowsIn, expectExact }) => {
+    const account = () => cluster.running.get('A1').node.directory.state;
+    const term = () => cluster.running.get('A1').node.directory.findContainer('d', 'c').term;
+    while (how.includes('other regions') && cluster.coordinator[0] === 'B') {
+      const heal = cluster.isolate([cluster.coordinator]);
+      await cluster.sleep(10_000);
+      heal();
+      await cluster.sleep(30_000);
+    }
+    const heal = cut(cluster);
+    const tookMs = await cluster.until(() => term().region === 'A' && term().predecessors.length === 0);
+    expect(tookMs).toBeLessThan(7_000);
+    await flowsIn('A', 'C');
+    await cluster.sleep(15_000);
+    expect(account().regions.filter(({ phase }) => phase)).toEqual([]);
+    heal();
+    await cluster.until(() => term().region === 'B');
+    await flowsIn('A', 'B', 'C');
+    expect([await ask('GET', '/homes'), await ask('GET', '/failovers')]).toEqual([homeIn('B'), []]);
+    expectExact();
+  }),
+);
+
+test('a home that has not heard of its deposal gets no write confirmed by the regions that have', () =>
+  play({}, async ({ cluster, flowsIn, expectExact }) => {
+    for (const name of ['B1', 'B2']) cluster.directory.cut.add(name);
+    await cluster.sleep(10_000);
+    const { directory } = cluster.running.get(cluster.coordinator).node;
+    // B still reaches the other regions' shards, but no node that tells it of the account.
+    const deaf = ['B1', 'B2'].map((name) => cluster.running.get(name).node.directory);
+    const heal = cluster.cut(['B1', 'B2'], [cluster.coordinator]);
+    await directory.execute({ kind: 'setAbsent', regions: { B: 'deposed' } });
+    await flowsIn('A', 'C');
+    expect(deaf.map(({ state }) => state.absent)).toEqual([undefined, undefined]);
+    heal();
+    cluster.directory.cut.clear();
+    await flowsIn('A', 'B', 'C');
+    expectExact();
+  }));
 
 test('another region stands in for a lost shard of the home, and hands it back', () =>
   play({ automaticFailover: true }, async ({ cluster, down, ask, flowsIn }) => {

@@ -1,12 +1,14 @@
 /**
  * Sets, moves and removes the homes of the features' containers, and checks I21: no two regions decide for
- * one container, except across a forced move, which is reported.
+ * one container.
  *
  * The check knows nothing of terms. A container has a home from the reply that sets one until the request
  * that removes it. Each write that a region logs meanwhile must causally follow all earlier ones of its
- * partition and of its item, wherever they were made.
+ * partition and of its item, wherever they were made, unless a takeover has cancelled them. Only a write that
+ * waited for no majority, such as an expiry, may merge after a forced move, which must then be reported.
  */
-import { userContainers, writeRegions } from '../../../src/account/index.ts';
+import { familyOf, userContainers, writeRegions } from '../../../src/account/index.ts';
+import { isFenced } from '../../../src/merge/index.ts';
 import { decodeEntry } from '../../../src/partition/index.ts';
 import type { World } from './world.ts';
 
@@ -64,29 +66,36 @@ export class Homes {
   /** Call it when a region appends to a partition's log, and its result for each durable entry of its own. */
   noteAppend(region: string, partition: number, atMs: number): (bytes: Uint8Array) => void {
     const { revision } = this.#world.regions.directory.state;
-    const { rid, definition } = this.#world.containerOf(partition) ?? {};
+    const { rid, definition, partitions } = this.#world.containerOf(partition) ?? {};
+    const record = partitions?.find(
+      ({ number, ancestors }) => number === partition || ancestors?.includes(partition),
+    );
     const name = definition?.id;
     const append = {
       region,
       name,
       atMs,
       revision,
+      family: record && familyOf(record),
       isHomed: this.#homed.has(name),
       order: this.#appendCount++,
     };
     return (bytes) => {
       for (const { itemKey, operation } of decodeEntry(bytes).changes)
-        this.#writes.push({ ...append, operation, places: [partition, `${rid} ${itemKey}`] });
+        this.#writes.push({ ...append, itemKey, operation, places: [partition, `${rid} ${itemKey}`] });
     };
   }
 
   judge(feature: string): string[] {
-    const { failovers = [] } = this.#world.regions.directory.state;
+    const { failovers = [], fencing } = this.#world.regions.directory.state;
+    const isCancelled = ({ family, itemKey, operation }) =>
+      isFenced(fencing.fences[family] ?? [], itemKey, operation);
     const writes = this.#writes
-      .filter((write) => featureOf(write.name) === feature)
+      .filter((write) => featureOf(write.name) === feature && !isCancelled(write))
       .sort((a, b) => a.order - b.order);
     if (!this.#writes.some(({ isHomed }) => isHomed)) return ['no write had a home'];
     const isExcused = (earlier, later) =>
+      !earlier.operation.isDecided &&
       failovers.some(
         ({ id, homes }) =>
           earlier.revision < id &&

@@ -117,15 +117,18 @@ export class WriteLedger {
     const applied = writes.filter((write) => tookEffect(write) && write.atMs <= untilMs + TIE_MS);
     const counts = new Map<string, number>();
     for (const mark of marksIn(rows)) counts.set(mark, (counts.get(mark) ?? 0) + 1);
+    // A takeover cancels it, but a retry or a restore from before the takeover may show it.
+    const isCancelled = (write: Write) =>
+      write.outcome === 'unknown' && this.#causesOf(write).includes('failover');
     const verdictOn = (write: Write): string | undefined => {
       const { mark, copies = 1, outcome, entry, losesTo = [] } = write;
       const count = counts.get(mark) ?? 0;
       if (outcome === 'refused' && entry !== undefined) return 'refused, but logged';
       if (!applied.includes(write)) return count > 0 ? 'invented' : undefined;
       if (count > 0 && count !== copies) return count > copies ? 'applied twice' : 'applied in part';
-      if (write.atMs >= untilMs - TIE_MS) return undefined;
+      if (write.atMs >= untilMs - TIE_MS || isCancelled(write)) return undefined;
       const isEnded = (later: Write) =>
-        later.isWhole && later.atMs < untilMs - TIE_MS && overwrites(later, write);
+        later.isWhole && !isCancelled(later) && later.atMs < untilMs - TIE_MS && overwrites(later, write);
       if (count > 0 && applied.some(isEnded)) return 'revived';
       // A restore merges fewer writes than the regions did, and reports no losses.
       if (losesTo.some((cause) => untilMs < Infinity || this.#causesOf(write).includes(cause)))

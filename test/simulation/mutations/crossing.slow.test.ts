@@ -71,7 +71,7 @@ test('a handover of a home without its fence', () => {
   return expectFound('sqlCounters', /I21 one region decides/, { hasHomes: true });
 });
 
-test('a forced move of a home that is not reported', () => {
-  replaceIn('account/deciders/lost-homes.ts', () => ({ movedHomes: () => [] }));
+test('a forced move of a home without its takeover', () => {
+  replaceIn('account/deciders/takeovers.ts', () => ({ withTakeover: (_before, change) => change }));
   return expectFound('sqlCounters', /I21 one region decides/, { hasHomes: true });
 });

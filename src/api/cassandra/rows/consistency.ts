@@ -3,16 +3,15 @@
  * count regions, and the LOCAL_ levels mean this region. Under `--strict` no level counts, as in Azure.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { deciderOf, servingRegions } from '../../../account/index.ts';
-import { assert } from '../../../base/index.ts';
 import {
-  type InTransaction,
+  deciderOf,
   majorityOf,
-  type Place,
-  type Quorum,
-  type RegionQuorums,
-  type RequestContext,
-} from '../../../engine/index.ts';
+  needsMajority,
+  servingRegions,
+  writeRegions,
+} from '../../../account/index.ts';
+import { assert } from '../../../base/index.ts';
+import type { InTransaction, Place, Quorum, RegionQuorums, RequestContext } from '../../../engine/index.ts';
 import { imitatesAzure, refusesStrictly } from '../../protocol/index.ts';
 import { refuse } from '../errors.ts';
 import type { PartitionName, QueryOptions, Request, Result } from '../request.ts';
@@ -79,6 +78,18 @@ async function readSerially(request: Request, quorum: Quorum, read: () => Promis
     const result = await read();
     if (decider() === region) return result;
   }
+}
+
+/** Whether the engine makes a write wait for `size` regions anyway, because one region decides it. */
+export function isGivenByDecider(
+  { node: { context } }: Request,
+  size: number,
+  mutations: readonly (PartitionName & { readonly condition?: unknown })[],
+): boolean {
+  const { account } = context.engine;
+  if (!needsMajority(account) || size > majorityOf(writeRegions(account).length)) return false;
+  const hasHome = ({ table }: PartitionName): boolean => context.forwarder?.homeOf(table.path) !== undefined;
+  return mutations.some(({ condition }) => condition) || mutations.every(hasHome);
 }
 
 /** Writes nothing if too few regions can be reached. A timeout does not undo the write. */

@@ -9,7 +9,7 @@ import type { BatchType } from '../cql/syntax.ts';
 import { refuse } from '../errors.ts';
 import { type Node, type Request, type Result, VOID } from '../request.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
-import { checkWriteLevel, quorumSizeOf, writeAtQuorum } from './consistency.ts';
+import { checkWriteLevel, isGivenByDecider, quorumSizeOf, writeAtQuorum } from './consistency.ts';
 import { commitEdits } from './drafted-commit.ts';
 import type { Slice } from './keys.ts';
 import { PartitionWriter, type RowStore } from './partition-writer.ts';
@@ -67,7 +67,7 @@ export function commitMutations(
   batch: BatchType | undefined,
 ): Promise<Result> {
   const size = quorumSizeOf(request);
-  if (size === 1) return commitHere(request, mutations, batch);
+  if (size === 1 || isGivenByDecider(request, size, mutations)) return commitHere(request, mutations, batch);
   return writeAtQuorum(request, size, mutations, () => commitHere(request, mutations, batch));
 }
 

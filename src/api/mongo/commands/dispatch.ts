@@ -1,6 +1,6 @@
 /** The command table, and the checks and reply fields that all commands share. */
 
-import { findRegion, isWriteRegion, type RegionRecord } from '../../../account/index.ts';
+import { findRegion, isWriteRegion, needsMajority, type RegionRecord } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import { imitatesAzure, payComputation } from '../../protocol/index.ts';
 import {
@@ -354,6 +354,8 @@ function applyReadConcern(operation: Operation): void {
   const read = level === 'linearizable' ? namedPath(operation.body) : undefined;
   if (read !== undefined && operation.services.forwarder?.homeOf(read) !== undefined) {
     operation.readContext = { isSerial: true };
+    // The shard that answers confirms only its own part of what was read.
+    operation.readsMajority = account.shards !== undefined && needsMajority(account);
     return;
   }
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };

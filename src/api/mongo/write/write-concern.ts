@@ -2,9 +2,9 @@
  * Write concerns, and the read concern `majority`. Each serving region counts as one member, and every write
  * is journaled.
  */
-import { servingRegions } from '../../../account/index.ts';
+import { majorityOf, servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { majorityOf, QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import { QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
 import { CODES, type Doc, doc, isNumeric, MongoError, toNumber } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 
@@ -20,8 +20,7 @@ export function writeConcernOf(operation: Operation): WriteConcern | undefined {
   if (concern === undefined) return undefined;
   concern.flag('j');
   concern.flag('fsync');
-  // As in MongoDB, anything but a positive number means no timeout.
-  const timeoutMs = Math.max(0, Math.trunc(toNumber(concern.value('wtimeout')))) || Infinity;
+  const timeoutMs = timeoutOf(concern.value('wtimeout')) ?? Infinity;
   const mode = concern.value('w');
   if (typeof mode === 'string' && mode !== 'majority')
     throw new MongoError('UnknownReplWriteConcern', `No write concern mode named '${mode}' exists`);
@@ -35,11 +34,21 @@ export function writeConcernOf(operation: Operation): WriteConcern | undefined {
   return needed > 1 ? { replicas: needed - 1, timeoutMs } : undefined;
 }
 
-/** With `w: 1` or `w: 0`, a decided write does not wait for other regions. */
-export function majorityContextOf({ body }: Pick<Operation, 'body'>): Pick<RequestContext, 'awaitsMajority'> {
+/** As in MongoDB, anything but a positive number means no timeout. */
+function timeoutOf(wtimeout: ReturnType<Doc['get']>): number | undefined {
+  return Math.max(0, Math.trunc(toNumber(wtimeout))) || undefined;
+}
+
+/** A decided write waits for other regions until `wtimeout`, and not at all with `w: 1` or `w: 0`. */
+export function majorityContextOf({
+  body,
+}: Pick<Operation, 'body'>): Pick<RequestContext, 'awaitsMajority' | 'majorityTimeoutMs'> {
   const concern = body.get('writeConcern');
-  const members = concern instanceof Map ? concern.get('w') : undefined;
-  return isNumeric(members) && toNumber(members) <= 1 ? { awaitsMajority: false } : {};
+  if (!(concern instanceof Map)) return {};
+  const members = concern.get('w');
+  if (isNumeric(members) && toNumber(members) <= 1) return { awaitsMajority: false };
+  const majorityTimeoutMs = timeoutOf(concern.get('wtimeout'));
+  return Number.isFinite(majorityTimeoutMs) ? { majorityTimeoutMs } : {};
 }
 
 /** Holds the reply until enough regions have the command's writes. A timeout does not undo the writes. */
@@ -50,7 +59,8 @@ export async function onceReplicated(
 ): Promise<Doc> {
   const reply = await running;
   const written = [...operation.written.values()];
-  if (written.length === 0) return reply;
+  // The reply to a decided write has waited for a majority already.
+  if (written.every(({ head: { confirmedIn = 1 } }) => confirmedIn > replicas)) return reply;
   const quorum = {
     places: written.map(({ scope: { path, partitionKey } }) => ({ path, partitionKey })),
     size: 1 + replicas,

@@ -5,6 +5,7 @@
  * A client packs unrelated writes into one request. So only those with a condition go to the region that
  * decides them, and the others neither wait for that region nor fail with it.
  */
+import { needsMajority } from '../../../account/index.ts';
 import {
   type BulkWrite,
   type ItemResult,
@@ -210,9 +211,12 @@ async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: O
   const last = new Map<string, Promise<void>>();
   const runs: Promise<void>[] = [];
   let bytes = 0;
-  for (const { place, operation, item, isSerial } of planned) {
+  for (const [at, { place, operation, item, isSerial }] of planned.entries()) {
+    const isDue = (): boolean => outcomes[place] === undefined && !bulk.isOvertaken();
     const run = async (): Promise<void> => {
-      if (!bulk.isOvertaken()) outcomes[place] = await runAlone(bulk, operation, isSerial);
+      if (isDue() && awaitsMajority(bulk, isSerial))
+        await runShared(bulk, leadingRepeats(planned.slice(at)), outcomes, true);
+      if (isDue()) outcomes[place] = await runAlone(bulk, operation, isSerial);
     };
     const running = (item === undefined ? undefined : last.get(item))?.then(run) ?? run();
     // Avoids an unhandled rejection while the loop yields. `Promise.all` below reports the failure.
@@ -225,6 +229,21 @@ async function runEachAlone(bulk: Bulk, planned: readonly Planned[], outcomes: O
     await turn();
   }
   await Promise.all(runs);
+}
+
+function awaitsMajority({ service: { engine }, scope: { path } }: Bulk, isSerial: boolean): boolean {
+  return needsMajority(engine.account) && (isSerial || engine.resources.containerOf(path).term !== undefined);
+}
+
+/** The next writes to the first operation's item. In one call, they wait for a majority once. */
+function leadingRepeats(planned: readonly Planned[]): readonly Planned[] {
+  const [first] = planned;
+  const repeats = planned.filter(({ item }) => item === first?.item);
+  const end = repeats.findIndex(
+    ({ shared, isSerial }) =>
+      shared === undefined || shared.partition !== first?.shared?.partition || isSerial !== first.isSerial,
+  );
+  return end < 0 ? repeats : repeats.slice(0, end);
 }
 
 /** Returns a DatabaseError as the outcome, and rejects only for an internal error. */

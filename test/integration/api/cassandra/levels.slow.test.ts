@@ -64,7 +64,7 @@ test.each([
   }
 });
 
-test('QUORUM takes one round trip, also while other rows change, and LOCAL_QUORUM none', async () => {
+test('QUORUM takes one round trip, also while other rows change, and LOCAL_QUORUM none without a condition', async () => {
   const { regions, sending, send, roundTrips } = await open();
   await send('A', 'QUORUM', SELECT);
   let isOver = false;
@@ -76,7 +76,7 @@ test('QUORUM takes one round trip, also while other rows change, and LOCAL_QUORU
   });
   for (const text of [update('1'), SELECT, update('2', 'IF EXISTS')]) {
     expect(await roundTrips('A', 'QUORUM', text)).toBe(1);
-    expect(await roundTrips('A', 'LOCAL_QUORUM', text)).toBe(0);
+    expect(await roundTrips('A', 'LOCAL_QUORUM', text)).toBe(text.includes(' IF ') ? 1 : 0);
   }
   isOver = true;
   await regions.until(Promise.all(load));

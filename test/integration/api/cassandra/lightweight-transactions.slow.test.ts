@@ -69,7 +69,7 @@ test.each([' IF EXISTS', ''])(
 
 test('a new first region serves only once it has the transactions of the old one', async () => {
   const { regions, claim, order, readSerial } = await open();
-  regions.isolate('A');
+  regions.isolate('B');
   expect(await claim('A')).toEqual([[true]]);
   await order('B', 'A', 'C');
   await expect(claim('B')).rejects.toThrow("moving to 'B', which waits for the writes of 'A'");
@@ -81,9 +81,10 @@ test('a new first region serves only once it has the transactions of the old one
 });
 
 test('a second handover also waits for the first predecessor, through a restart of the server', async () => {
-  const { regions, claim, order } = await open();
-  regions.isolate('A');
+  const { regions, send, claim, order } = await open();
   await claim('A');
+  regions.isolate('A');
+  await regions.until(send('A', "UPDATE claims SET owner = 'A' WHERE k = 2"));
   await order('B', 'A', 'C');
   await order('C', 'B', 'A');
   await regions.restartChanges();

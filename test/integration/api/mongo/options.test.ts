@@ -4,7 +4,7 @@ import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 
 vi.setConfig({ testTimeout: 120_000 });
-const { regions, endpoint } = await openApiDeployment('mongo');
+const { regions, endpoint } = await openApiDeployment('mongo', { merge: true });
 const [a, b] = await regions.until(Promise.all(['A', 'B'].map((name) => connectMongo(endpoint(name)))));
 const run = (command) => regions.until(a.run(command));
 const find = (client, _id, more = {}) => regions.until(client.find('c', { filter: { _id }, ...more }));
