@@ -1,5 +1,6 @@
 /** The real MongoDB, Cassandra, Gremlin and Table APIs over simulated regions. */
 import { expect } from 'vitest';
+import type { DatabaseRecord } from '../../src/account/index.ts';
 import type { ApiContext, ApiName, Statement, StatementResult } from '../../src/api/protocol/index.ts';
 import type { Settings } from '../../src/base/index.ts';
 import { RequestForwarder } from '../../src/engine/index.ts';
@@ -25,8 +26,10 @@ export interface ApiEndpoint {
   runStatement(statement: Statement): Promise<StatementResult>;
 }
 
-/** Lets each database keep all its writes local, from its creation on. */
-function mergeAll({ directory }: RegionDeployment): void {
+type Chosen = (database: DatabaseRecord) => boolean;
+
+/** Lets each chosen database keep all its writes local, from its creation on. */
+function mergeAll({ directory }: RegionDeployment, isChosen: Chosen): void {
   const merge = (rid: string) =>
     directory
       .execute({ kind: 'setHome', rid, region: false })
@@ -34,9 +37,10 @@ function mergeAll({ directory }: RegionDeployment): void {
       // The database may be gone, and another change may have ended this one.
       .catch((error) => expect(['NotFound', 'Conflict']).toContain(error.code));
   directory.onChange((_, previous, { databases }) => {
-    for (const { rid } of databases?.put ?? []) if (previous.databases[rid] === undefined) void merge(rid);
+    for (const { rid } of databases?.put?.filter(isChosen) ?? [])
+      if (previous.databases[rid] === undefined) void merge(rid);
   });
-  for (const rid of Object.keys(directory.state.databases)) void merge(rid);
+  for (const { rid } of Object.values(directory.state.databases).filter(isChosen)) void merge(rid);
 }
 
 /**
@@ -48,7 +52,7 @@ export async function openApiDeployment(
   options: RegionDeploymentOptions & {
     settings?: Settings;
     context?: Partial<ApiContext>;
-    merge?: boolean;
+    merge?: boolean | Chosen;
   } = {},
 ) {
   // Simulated time must not wait for a module to load.
@@ -58,7 +62,7 @@ export async function openApiDeployment(
     loaders[api] = async () => create;
   }
   const regions = await RegionDeployment.open({ multipleWriteRegions: true, ...options });
-  if (options.merge) mergeAll(regions);
+  if (options.merge) mergeAll(regions, options.merge === true ? () => true : options.merge);
   const running = new Map<Region, RegionApis>();
   const apisOf = (region: Region) =>
     new RegionApis({

@@ -52,7 +52,8 @@ export class World {
     const world = new World(seed, features, hasHomes);
     world.#deployment = await openApiDeployment(['mongo', 'cassandra', 'gremlin', 'table'], {
       seed,
-      merge: true,
+      // The features race every condition but that of a lightweight transaction.
+      merge: ({ model }) => model?.api !== 'cassandra',
       loadsSeeds: true,
       reportsFailovers: hasHomes,
       // A handover can only go wrong while writes are on their way.
