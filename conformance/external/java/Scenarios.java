@@ -7,6 +7,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import reactor.core.publisher.Flux;
 
 /** `Scenarios direct|gateway SCENARIO`: the Cosmos client with its default settings. */
@@ -50,6 +51,7 @@ public class Scenarios {
                 case "session" -> session();
                 case "changes" -> changes();
                 case "processors" -> processors();
+                case "leases" -> leases();
                 case "history" -> Features.history();
                 case "policies" -> Features.policies();
                 case "indexes" -> Features.indexes();
@@ -298,6 +300,43 @@ public class Scenarios {
         var builder = new CosmosClientBuilder().endpoint(endpoint).key(Suite.KEY).contentResponseOnWriteEnabled(true);
         if (leaseClient == null) leaseClient = (isGateway ? builder.gatewayMode() : builder).buildAsyncClient();
         return leaseClient;
+    }
+
+    /** Two hosts in two regions share their leases. One takes over from the other, and no change is skipped. */
+    static void leases() throws Exception {
+        database.createContainer("leases", "/id").block();
+        Suite.ask("quiesce");
+        var found = ConcurrentHashMap.<Integer>newKeySet();
+        var hosts = Stream.of(FIRST, SECOND).map(region -> {
+            var builder = new CosmosClientBuilder().endpoint(endpoint).key(Suite.KEY)
+                .preferredRegions(List.of(region)).contentResponseOnWriteEnabled(true);
+            var own = (isGateway ? builder.gatewayMode() : builder).buildAsyncClient().getDatabase(database.getId());
+            var options = new ChangeFeedProcessorOptions().setStartFromBeginning(true)
+                .setFeedPollDelay(Duration.ofMillis(200)).setLeaseRenewInterval(Duration.ofSeconds(1))
+                .setLeaseAcquireInterval(Duration.ofSeconds(1)).setLeaseExpirationInterval(Duration.ofSeconds(5));
+            return new ChangeFeedProcessorBuilder().hostName(region).options(options)
+                .feedContainer(own.getContainer("c")).leaseContainer(own.getContainer("leases"))
+                .handleChanges(items -> items.forEach(item -> found.add(item.get("n").asInt())))
+                .buildChangeFeedProcessor();
+        }).toList();
+        for (var host : hosts) {
+            host.start().block();
+            Suite.ask("quiesce");
+        }
+        Suite.eventually(() -> ownersOf(hosts.get(1)), List.of(SECOND, FIRST));
+        var remote = through(SECOND);
+        write(container, 0, 50);
+        write(remote, 50, 100);
+        Suite.eventually(() -> sorted(found), numbers(0, 100));
+        hosts.get(0).stop().block();
+        write(container, 100, 150);
+        write(remote, 150, 200);
+        Suite.eventually(() -> sorted(found), numbers(0, 200));
+        Suite.eventually(() -> ownersOf(hosts.get(1)), List.of(SECOND, SECOND));
+    }
+
+    static List<String> ownersOf(ChangeFeedProcessor host) {
+        return host.getCurrentState().block().stream().map(lease -> String.valueOf(lease.getHostName())).sorted().toList();
     }
 
     static void processors() throws Exception {

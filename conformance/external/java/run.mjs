@@ -28,7 +28,7 @@ const MULTI_WRITE = [
 const DEPLOYMENTS = {
   default: { options: {}, scenarios: ['first', 'table', 'trust', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
-  distant: { options: { latency: 100 }, scenarios: ['session'] },
+  distant: { options: { latency: 100 }, scenarios: ['session', 'leases'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE },
   'single-workers': { options: { write: 'single', workers: 2 }, scenarios: ['failover'] },
   ...FEATURE_DEPLOYMENTS,

@@ -1,24 +1,28 @@
 // Runs applications with their default options against a default server and its printed connection string.
 // Names select applications. `--mongod` runs them against a MongoDB replica set, to check the scenarios.
+// A pair of workers also runs in two distant regions.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { start } from '../../../dist/cli/library.js';
 import { buildProject, hasDotnet, NO_DOTNET } from '../../harness/dotnet.mjs';
 import { buildSuite, javaCommand } from '../../harness/maven.mjs';
 import { startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';
 import { installRequirements } from '../../harness/python.mjs';
 import { notRun, quit } from '../../harness/requirements.mjs';
 
-const ON_NODE = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'payload'];
-const APPLICATIONS = [...ON_NODE, 'spring', 'django', 'hangfire'];
+const ON_NODE = ['better-auth', 'mikro-orm', 'migrate-mongo', 'agenda', 'agenda-pair', 'payload'];
+const PAIRS = ['agenda-pair', 'jobrunr'];
+const APPLICATIONS = [...ON_NODE, 'spring', 'jobrunr', 'django', 'hangfire'];
 const TIMEOUT_MS = 300_000;
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 
 function commandOf(name) {
   if (ON_NODE.includes(name)) return [process.execPath, pathOf(`${name}.mjs`)];
   if (name === 'spring') return javaCommand(buildSuite('mongo-apps/spring', {}), 'Shop');
+  if (name === 'jobrunr') return javaCommand(buildSuite('mongo-apps/jobrunr', {}), 'Pair');
   if (name === 'django') {
     const python = installRequirements(
       'mongo-apps/django',
@@ -47,11 +51,22 @@ const commands = names.map(commandOf);
 const { uri } = await (values.mongod ? startReplicaSet() : startOrrery({}));
 const env = { ...process.env, BETTER_AUTH_TELEMETRY: '0', BETTER_AUTH_TELEMETRY_ENDPOINT: '' };
 let failures = 0;
-for (const [at, [program, ...argv]] of commands.entries()) {
-  const child = spawn(program, [...argv, uri], { env, stdio: 'inherit', timeout: TIMEOUT_MS });
+async function judge(title, [program, ...argv], uris) {
+  const child = spawn(program, [...argv, ...uris], { env, stdio: 'inherit', timeout: TIMEOUT_MS });
   const [code] = await once(child, 'exit');
-  console.log(`${names[at]} ${code === 0 ? 'works' : 'FAILED'}`);
+  console.log(`${title} ${code === 0 ? 'works' : 'FAILED'}`);
   if (code !== 0) failures++;
+}
+for (const [at, name] of names.entries()) {
+  await judge(name, commands[at], PAIRS.includes(name) ? [uri, uri] : [uri]);
+  if (!PAIRS.includes(name) || values.mongod) continue;
+  const server = await start({ regions: ['West US', 'North Europe'], latency: 40 });
+  await judge(
+    `${name} in two regions`,
+    commands[at],
+    server.regions.map(({ apis }) => apis.mongo),
+  );
+  await server.stop();
 }
 if (failures > 0) process.exit(1);
 if (lacksDotnet) notRun(`${names.join(', ')} passed, but hangfire did not run. ${NO_DOTNET}`);

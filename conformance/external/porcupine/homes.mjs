@@ -9,6 +9,8 @@ import { MongoClient } from 'mongodb';
 const APPLIED_PER_STEP = 10;
 /** All clients contend for one key, which changes so often that Porcupine's search stays short. */
 const APPLIED_PER_KEY = 25;
+/** Without a home a create is local, so the load only changes registers that exist. */
+const KEYS_MAX = 200;
 const STEP_MS_MAX = 60_000;
 const ABSENT = { value: 0 };
 
@@ -107,11 +109,16 @@ class Load {
     }));
   }
 
+  async createKeys() {
+    for (let key = 0; key < KEYS_MAX; key++)
+      assert.equal(await this.clients[0].swap(`k${key}`, ABSENT, ABSENT.value), 'applied');
+  }
+
   async run(client) {
     const now = () => Math.round(performance.now() * 1000);
     let last;
     while (!this.isOver) {
-      const key = Math.floor(this.applied / APPLIED_PER_KEY);
+      const key = Math.min(Math.floor(this.applied / APPLIED_PER_KEY), KEYS_MAX - 1);
       const found = await client.read(`k${key}`).catch(() => sleep(100));
       if (found === undefined) continue;
       // A region replies once it has applied the decision, so this read is no older than that request.
@@ -139,7 +146,7 @@ class Load {
 }
 
 /** Plays a scenario under the load of all three APIs, and has `program` judge each history. */
-export async function playWithHomes({ home, verdict, run }, server, program, post) {
+export async function playWithHomes({ home, merge, verdict, run }, server, program, post) {
   const loads = Object.keys(APIS).map((api) => new Load(api, server));
   const setHome = async (region) => {
     for (const { clients } of loads) await post('/homes', { database: clients[0].database, region });
@@ -149,6 +156,10 @@ export async function playWithHomes({ home, verdict, run }, server, program, pos
   try {
     for (const { clients } of loads) await clients[0].create();
     if (home !== undefined) await setHome(home);
+    else await Promise.all(loads.map((load) => load.createKeys()));
+    if (merge)
+      for (const { clients } of loads) await post('/homes', { database: clients[0].database, merge });
+    await post('/faults/quiesce', {});
     for (const { name: from } of server.regions)
       for (const { name: to } of server.regions)
         if (from !== to) await post('/faults', { kind: 'delay', from, to, ms: 20 });
@@ -162,7 +173,7 @@ export async function playWithHomes({ home, verdict, run }, server, program, pos
     await Promise.all(loads.flatMap(({ clients }) => clients.map((client) => client.close())));
   }
   const summaries = loads.map(({ api, history, applied }) => {
-    // Without a home, the writes alone must show the fault.
+    // With `merge`, the writes alone must show the fault. A local read may show a write that a takeover cancels.
     const judged = history.filter(({ outcome }) => home !== undefined || outcome !== 'read');
     const { stdout } = spawnSync(program, ['judge'], { input: JSON.stringify(judged), encoding: 'utf8' });
     assert.equal(stdout.trim(), verdict, `Porcupine's verdict on ${api} is ${stdout}`);

@@ -1,5 +1,5 @@
 // Porcupine checks the lightweight transactions of gocql while regions restart and fail over,
-// and compare-and-set in containers with a home.
+// and compare-and-set through NoSQL, MongoDB and Table.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -16,13 +16,13 @@ const SCENARIO_MS_MAX = 200_000;
 const [A, B, C] = ['West US', 'North Europe', 'Southeast Asia'];
 const STRONG = { write: 'single', consistency: 'Strong' };
 const DEPLOYMENTS = {
-  default: { options: {}, scenarios: ['priorities', 'loss', 'home', 'no-home'] },
+  default: { options: {}, scenarios: ['priorities', 'loss', 'home', 'decided', 'merge'] },
   single: { options: { write: 'single' }, scenarios: ['handovers', 'loss'] },
   strong: { options: STRONG, scenarios: ['forced'] },
-  workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss', 'home'] },
+  workers: { options: { workers: 2 }, scenarios: ['priorities', 'loss', 'home', 'decided'] },
   'strong-workers': { options: { ...STRONG, workers: 2 }, scenarios: ['forced'] },
   cluster: { clusterFlags: [], scenarios: ['priorities', 'loss'] },
-  'three-region-cluster': { clusterFlags: [], regions: [A, B, C], scenarios: ['home'] },
+  'three-region-cluster': { clusterFlags: [], regions: [A, B, C], scenarios: ['home', 'decided'] },
   'strong-cluster': { clusterFlags: ['--write=single', '--consistency=Strong'], scenarios: ['forced'] },
 };
 
@@ -101,8 +101,25 @@ const SCENARIOS = {
       await setHome(B);
     },
   },
-  'no-home': {
-    title: 'without a home, Porcupine rejects the same load',
+  decided: {
+    title: 'by default, compare-and-set is linearizable through cuts, kills and takeovers',
+    verdict: 'Ok',
+    async run({ post, serves }) {
+      await isolate(C, post, () => serves(C));
+      await restart(A, post, serves);
+      await during({ kind: 'cut', from: A, to: B, direction: 'one' }, post, () => serves(B));
+      await serves();
+      // The decider goes on answering its own clients, while the others depose it.
+      await isolate(A, post, () => serves(A));
+      await serves();
+      await post('/faults/kill', { region: B });
+      await serves(B);
+      await post('/faults/start', { region: B });
+    },
+  },
+  merge: {
+    title: 'with --merge, Porcupine rejects the same load',
+    merge: true,
     verdict: 'Illegal',
     run: ({ post, serves }) => isolate(C, post, () => serves().then(() => serves())),
   },
