@@ -24,15 +24,17 @@ import { ViewsLostError } from './rebuild-sources.ts';
 export async function recoverViews(history: PartitionHistory, target: LoadTarget): Promise<void> {
   const { log, catalog } = history;
   const stored = storedLsn(target.store, target.number);
+  // An empty partition loads its seed before its log begins there.
+  const isSeeded = log.tail() === 0 && catalog?.of(target.number, 'seed').some((one) => one.position.lsn === stored);
   // The store takes only durable entries, so the log has lost some, and the store may be their last copy.
-  if (stored > log.tail()) {
+  if (stored > log.tail() && !isSeeded) {
     throw new LogDamagedError(
       `partition ${target.number}: the log ends at entry ${log.tail()}, but the store has ${stored}`,
     );
   }
   if (catalog !== undefined) await reconcile(history, catalog, target);
   const { lsn } = storedPosition(target);
-  // Only the mark of views that were being cleared or loaded is ahead of the log by now.
+  // Only views that were being cleared or loaded are ahead of the log by now.
   if (lsn > log.tail()) await clearViews(target.store, target.number);
   const isUsable = lsn > 0 && lsn <= log.tail() && indexedLsn(target.store, target.number) >= log.head() - 1;
   if (!isUsable && !(await loadNewest(history, target)) && log.head() > 1) {
