@@ -364,10 +364,9 @@ test('a bulk request of unique values waits for the decider as a whole', async (
   const repeats = () => sides[2].sql.send(`POST ${UNIQUE_DOCS}`, upserts, BULK);
   expect(await until(trips(repeats))).toBeLessThanOrEqual(one + 1);
   const documents = Array.from({ length: 500 }, (_, email) => ({ email }));
-  // Each of its two write windows waits for a majority.
   expect(
     await until(trips(() => sides[2].mongo.run({ insert: 'u', documents, ordered: false }))),
-  ).toBeLessThanOrEqual(one + 2);
+  ).toBeLessThanOrEqual(one + 1);
 });
 
 test('a decided write keeps a unique value against a later local one', async () => {

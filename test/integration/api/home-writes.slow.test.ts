@@ -132,9 +132,8 @@ describe.each(Object.keys(APIS))('%s', (api) => {
     const forwarded = await until(measure(add));
     const local = await until(measure((await until(APIS[api](world, 'B'))).add));
     expect(local.charge).toBeGreaterThan(0);
-    // The four writes of the bulk request go to one item, so each waits for the one before.
     expect(forwarded).toEqual({
-      trips: api === 'bulk' ? 5 : 2,
+      trips: 2,
       charge: expect.closeTo(local.charge, 0),
       count: 2,
     });
@@ -154,8 +153,7 @@ describe.each(Object.keys(APIS))('%s', (api) => {
     expect([await until(add()), await until(add())]).toEqual(failures);
     regions.heal();
     await regions.run(10_000);
-    // Only the first write of the bulk request was logged: the others waited for its majority.
-    expect([await until(add()), await until(count())]).toEqual(['ok', api === 'bulk' ? 2.25 : 3]);
+    expect([await until(add()), await until(count())]).toEqual(['ok', 3]);
   });
 
   test('a write takes a detour around a broken link, and the direct way once that has healed', async () => {
@@ -168,13 +166,12 @@ describe.each(Object.keys(APIS))('%s', (api) => {
     regions.cut('B', 'C');
     await regions.run(10_000);
     await trips();
-    const toMajority = api === 'bulk' ? 4 : 1;
-    expect([await trips(), await until(count())]).toEqual([2 + toMajority, 3]);
+    expect([await trips(), await until(count())]).toEqual([3, 3]);
     regions.heal();
     await regions.run(10_000);
     await trips();
     await regions.run(1_000);
-    expect(await trips()).toBe(1 + toMajority);
+    expect(await trips()).toBe(2);
   });
 
   test('writes go on while the home moves, loses its write role, and is removed', async () => {

@@ -74,6 +74,7 @@ count('validated', TermCounter.prototype, 'begin');
 
 const { regions, endpoint } = await openApiDeployment(['mongo', 'cassandra', 'table'], {
   regions: ['A', 'B'],
+  merge: ({ model }) => model?.api === 'mongo',
 });
 afterEach(() => expect([intruder, regions.failures]).toEqual([undefined, []]));
 afterAll(async () => {

@@ -190,7 +190,7 @@ test.each([
 });
 
 test('a collated, partial, multikey unique index converges across write regions', async () => {
-  const { regions, clientIn, index, insert, ids } = await open({ regions: ['A', 'B'] });
+  const { regions, clientIn, index, insert, ids } = await open({ regions: ['A', 'B'], merge: true });
   await index({ v: 1 }, { unique: true, collation: CASELESS, partialFilterExpression: { state: 'on' } });
   await regions.run(5_000);
   const other = await clientIn('B');

@@ -237,7 +237,7 @@ test('a stream that opens while a region is cut off resumes with that region’s
 });
 
 test('after any two concurrent writes, the events of each region lead to the stored document', async () => {
-  const { run, watch, regions } = await open(['a']);
+  const { run, watch, regions } = await open(['a'], { merge: true });
   const b = await connect('B');
   const pad = 'x'.repeat(300);
   const writes = [
