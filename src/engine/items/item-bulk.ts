@@ -115,12 +115,10 @@ class BulkRun {
     // A conflict's rid names its entry, and Python's client deletes a conflict by rid and partition key.
     const keys = this.#place.handle.keepsConflicts && new Set<string>();
     // Each write to an item makes a version of its own.
-    const ids = new Set<string>();
+    const items = new Set<string>();
     for (const write of writes.slice(this.#results.length)) {
-      if (stopsAtFailure && write.id !== undefined) {
-        if (ids.has(write.id)) return true;
-        ids.add(write.id);
-      }
+      const item = stopsAtFailure && JSON.stringify([write.partitionKey, write.id]);
+      if (item && items.add(item).size === block.results.length) return true;
       if (block.results.length === writesMax || block.bytes > BLOCK_BYTES) return true;
       if (keys?.add(JSON.stringify(write.partitionKey)).size === block.results.length) return true;
       const result = this.#write(block, write);
