@@ -291,6 +291,17 @@ test.each([
   expect(slowLog.decided.take()).toEqual([]);
 });
 
+test('concurrent $merge stages lose no update, also where they insert', async () => {
+  const { regions, sides, all, until } = await open();
+  const whenMatched = [{ $set: { n: { $add: ['$n', '$$new.n'] } } }];
+  const documents = [1, 'new'].map((_id) => ({ _id, n: 1 }));
+  const pipeline = [{ $documents: documents }, { $merge: { into: 'c', whenMatched } }];
+  await all(({ mongo }) => Promise.all([1, 2].map(() => mongo.run({ aggregate: 1, pipeline, cursor: {} }))));
+  await regions.run(1_000);
+  const found = await until(sides[0].mongo.find('c', { filter: { _id: { $in: [1, 'new'] } } }));
+  expect(found.map(({ n }) => n)).toEqual([6, 6]);
+});
+
 test('a decided write sees the local writes of its region, and the region has it with the reply', async () => {
   const { regions, sides, until } = await open();
   const { sql, mongo, table } = sides[2];

@@ -34,8 +34,13 @@ export interface PipelineContext extends Context {
   readonly search?: ((stage: Doc) => Batches) | undefined;
   /** For `$out`. `timeseries` is its option of that name. */
   replaceAll?(target: Target, input: Batches, timeseries?: Doc): Promise<void>;
-  /** For `$merge`: inserts a document, or replaces the one with its `_id`. */
-  save?(target: Target, document: Doc, isNew: boolean): Promise<void>;
+  /** For `$merge`. */
+  insert?(target: Target, document: Doc): Promise<void>;
+  /**
+   * For `$merge`: replaces the present version of a document in one atomic step, unless `change` returns
+   * undefined. False if the document is gone.
+   */
+  update?(target: Target, found: Doc, change: (present: Doc) => Doc | undefined): Promise<boolean>;
   /** For `$merge`: whether it may match the documents of the target by these dotted paths. */
   canMergeOn?(target: Target, fields: readonly string[]): boolean;
   /** Absent: nothing spills to disk. */

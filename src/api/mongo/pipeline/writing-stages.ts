@@ -99,6 +99,13 @@ function* independentRuns(results: Doc[], paths: string[][], { collation }: Cont
   yield results.slice(from);
 }
 
+function keepingId(stored: Doc, resolved: Doc | undefined): Doc | undefined {
+  const id = stored.get('_id') as Value;
+  if (resolved?.has('_id') && compareValues(resolved.get('_id'), id) !== 0)
+    fail('ImmutableField', "$merge would modify the immutable field '_id'");
+  return resolved && new Map([['_id', id], ...resolved]);
+}
+
 const merge: StageBuilder = (spec, context, { name }) => {
   const options = optionsOf(
     isDoc(spec) ? spec : doc({ into: spec }),
@@ -112,7 +119,7 @@ const merge: StageBuilder = (spec, context, { name }) => {
   if (!['insert', 'discard', 'fail'].includes(whenNotMatched as string))
     fail('BadValue', `${show(whenNotMatched)} is not a valid value of 'whenNotMatched'`);
   const resolve = resolutionOf(options, context);
-  if (!context.save) throw unsupported('$merge in this command');
+  if (!context.update) throw unsupported('$merge in this command');
   if (
     context.canMergeOn?.(
       target,
@@ -126,14 +133,20 @@ const merge: StageBuilder = (spec, context, { name }) => {
     if (second) fail(51183, "The 'on' fields of $merge match more than one document");
     if (!stored && whenNotMatched === 'fail')
       fail(13113, '$merge could not find a matching document in the target collection');
-    if (!stored && whenNotMatched === 'insert') await context.save?.(target, result, true);
-    const made = stored && context.evaluator.runAtOnce((old) => resolve(old, result, paths), stored);
-    const resolved = made instanceof Promise ? await made : made;
-    if (!stored || !resolved) return;
-    const id = stored.get('_id') as Value;
-    if (resolved.has('_id') && compareValues(resolved.get('_id'), id) !== 0)
-      fail('ImmutableField', "$merge would modify the immutable field '_id'");
-    await context.save?.(target, new Map([['_id', id], ...resolved]), false);
+    // Another client may have deleted or inserted the document since the search.
+    const searchAgain = (): Promise<Doc[]> => matchesOf(mergeFilter(result, paths));
+    if (stored) {
+      const isThere = await context.update?.(target, stored, (old) =>
+        keepingId(old, resolve(old, result, paths)),
+      );
+      if (!isThere) await write(result, await searchAgain());
+    } else if (whenNotMatched === 'insert')
+      await context.insert?.(target, result).catch(async (error: unknown) => {
+        const found =
+          error instanceof MongoError && error.codeName === 'DuplicateKey' ? await searchAgain() : [];
+        if (found.length === 0) throw error;
+        await write(result, found);
+      });
   };
   /** Reads first, so that the writes start in the order of the results and share a commit. */
   const writeTogether = async (results: Doc[]): Promise<void> => {

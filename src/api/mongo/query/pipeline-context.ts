@@ -5,7 +5,7 @@ import type { Collection } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
-import type { PipelineContext } from '../pipeline/index.ts';
+import type { PipelineContext, Target } from '../pipeline/index.ts';
 import { insertDocument, modifyDocument, withId } from '../write/documents.ts';
 import { replaceAll } from '../write/output.ts';
 import { openSource } from './joined-source.ts';
@@ -13,7 +13,7 @@ import { stageContext } from './stage-context.ts';
 
 export function pipelineContext(operation: Operation, context: Context): PipelineContext {
   const { catalog } = operation.services;
-  const outputOf = (target: { database?: string | undefined; collection: string }) => {
+  const outputOf = (target: Target) => {
     operation.requireWriteAccess();
     if (operation.transaction !== undefined)
       throw new MongoError(
@@ -24,21 +24,32 @@ export function pipelineContext(operation: Operation, context: Context): Pipelin
   };
   /** The first writes of `$merge` run concurrently, and share one creation of the target collection. */
   let creation: Promise<unknown> | undefined;
+  const writeTo = async (target: Target, write: (collection: Collection) => Promise<void>): Promise<void> => {
+    const namespace = outputOf(target);
+    creation ??= catalog.ensure(namespace);
+    await creation;
+    const collection = catalog.require(namespace);
+    await write(collection);
+    if (collection.cap !== undefined) await operation.services.capped.trim(operation.services, collection);
+  };
   return {
     ...stageContext(operation, context),
     open: (target, outer) => openSource(operation, target, outer),
     replaceAll: (target, input, timeseries) => replaceAll(operation, outputOf(target), input, timeseries),
     canMergeOn: ({ database = operation.database, collection: container }, fields) =>
       areUnique(catalog.findAny({ database, container }), fields, context),
-    save: async (target, given, isNew) => {
-      const namespace = outputOf(target);
-      creation ??= catalog.ensure(namespace);
-      await creation;
-      const collection = catalog.require(namespace);
-      const document = withId(operation, given);
-      if (isNew) await insertDocument(operation, collection, document);
-      else await modifyDocument(operation, collection, collection.keyOf(document), () => ({ document }));
-      if (collection.cap !== undefined) await operation.services.capped.trim(operation.services, collection);
+    insert: (target, given) =>
+      writeTo(target, (collection) => insertDocument(operation, collection, withId(operation, given))),
+    async update(target, found, change) {
+      let isThere = false;
+      await writeTo(target, (collection) =>
+        modifyDocument(operation, collection, collection.keyOf(found), (present) => {
+          isThere = present !== undefined;
+          const changed = present && change(present);
+          return changed === undefined ? 'keep' : { document: withId(operation, changed) };
+        }),
+      );
+      return isThere;
     },
   };
 }
