@@ -26,6 +26,7 @@ const FILTER = 'a filter that tests more than a name';
 const UNIQUE = 'a write of a unique index';
 const READS = 'an update by a pipeline or with arrayFilters';
 const FIRST_ONLY = 'an upsert with only $setOnInsert';
+const NO_NAME = 'an upsert that names no single document';
 const RETURNS = 'a findAndModify that returns what it found or computed';
 
 /** The operators whose result does not depend on the document. */
@@ -124,18 +125,42 @@ function reasonOfChange(
   if (!isDoc(update)) return undefined;
   const [tests, operators] = [testsOf(filter), operatorsOf(update)];
   const isUpsert = isTruthy(options.get('upsert'));
-  if (isUpsert && operators.length === 1 && operators[0] === '$setOnInsert') return FIRST_ONLY;
+  if (isUpsert && onlyInserts(update, operators)) return FIRST_ONLY;
+  const sort = options.get('sort');
+  // A sort chooses among the matches, so it tests its fields.
+  if (isDoc(sort) && !namesOne(tests, target)) tests.other.push(...sort.keys());
   const [isNamed, uniques] = [names(tests, target), uniqueIndexesOf(target)];
+  if (isUpsert && isNamed && uniques.length === 0) return namesOne(tests, target) ? undefined : NO_NAME;
   if (isNamed && uniques.length === 0) return undefined;
   const changed = operators.length === 0 ? [ANY] : changedPaths(update, tests, isUpsert);
   if (!isNamed && (isUpsert || includesName(tests, target) || overlap(changed, testedPaths(tests))))
     return FILTER;
   if (uniques.some((index) => overlap(changed, pathsOf(index)))) return UNIQUE;
   if (!isUpsert) return undefined;
+  if (!namesOne(tests, target)) return NO_NAME;
   // Regions combine two upserts that have searched for one value, as they do two upserts of one `_id`.
   const claimed = uniques.filter((index) => !index.isSparse || overlap(testedPaths(tests), index.fields));
   const isCombined = uniques.length === 1 && claimed.every((index) => isValueOf(index, tests));
   return claimed.length === 0 || isCombined ? undefined : UNIQUE;
+}
+
+/** Mongoose adds its timestamps and its version to every upsert, so those do not count. */
+function onlyInserts(update: Doc, operators: readonly string[]): boolean {
+  const setsOthers = (operator: string, stamps: readonly string[]): boolean => {
+    const fields = update.get(operator);
+    return isDoc(fields) && [...fields.keys()].some((field) => !stamps.includes(field));
+  };
+  if (!operators.includes('$setOnInsert')) return false;
+  if (operators.length === 1) return true;
+  const isStamped =
+    operators.length === 2 && operators.includes('$set') && !setsOthers('$set', ['updatedAt']);
+  return isStamped && setsOthers('$setOnInsert', ['createdAt', '__v']);
+}
+
+/** Whether at most one document can match. Otherwise the upserts of two regions would insert two. */
+function namesOne({ equal }: Tests, target: Target): boolean {
+  const hasValue = (field: string): boolean => equal.get(field) !== undefined;
+  return hasValue('_id') || uniqueIndexesOf(target).some(({ fields }) => fields.every(hasValue));
 }
 
 function isValueOf({ fields, partialFilter }: Index, { equal }: Tests): boolean {
