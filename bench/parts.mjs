@@ -14,6 +14,7 @@ import { measureCluster } from './parts/cluster.mjs';
 import { measureClusterLatency } from './parts/cluster-latency.mjs';
 import { measureContainers } from './parts/containers.mjs';
 import { measureCreates } from './parts/creates.mjs';
+import { measureDecided } from './parts/decided.mjs';
 import { measureDisk } from './parts/disk.mjs';
 import { measureDiskUse } from './parts/disk-use.mjs';
 import { measureFilter } from './parts/filter.mjs';
@@ -100,6 +101,7 @@ export const TRIALS = {
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
   diskUse: part(measureDiskUse, 'scale', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
+  decided: part(measureDecided, 'scale'),
   homes: timed(measureHomes, 'scale'),
   largeItems: part(measureLargeItems, 'scale', 'rows', 'baseline'),
   memory: part(measureMemory, 'minutes', 'scale'),

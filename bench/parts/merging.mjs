@@ -45,10 +45,11 @@ export async function sendAll(count, send) {
   await Promise.all(Array.from({ length: CALLERS }, call));
 }
 
-export function patch(client, item, operation) {
+export function patch(client, item, operation, condition) {
   const read = client.readRequest(item);
   const headers = { ...read.headers, 'content-type': 'application/json', prefer: 'return=minimal' };
-  return client.send({ ...read, method: 'PATCH', headers, body: JSON.stringify([operation]) });
+  const body = JSON.stringify({ condition, operations: [operation] });
+  return client.send({ ...read, method: 'PATCH', headers, body });
 }
 
 /** The server's CPU for each of `count` operations, in microseconds, until it is idle again. */

@@ -95,6 +95,9 @@ export class Replication {
       levels.commits.onCommitted((number) => {
         for (const feed of this.#feeds.all) feed.markCommitted(number);
       }),
+      levels.onExpedite(() => {
+        for (const feed of this.#feeds.all) feed.expedite();
+      }),
     ];
     for (const number of table.numbers()) this.#opened(number);
   }

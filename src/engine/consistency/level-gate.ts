@@ -23,6 +23,8 @@ export interface LevelGate {
   hasReported(partition: PartitionNumber, origin: Origin, writes: VersionVector): boolean;
   /** Subscribes to the reports that say something new. Returns a function that unsubscribes. */
   onReported(listener: (partition: PartitionNumber) => void): () => void;
+  /** Tells replication that a request waits until other regions have the writes that are durable here. */
+  expedite(): void;
   /** The writes that another region is known to have had: a prefix of its log. */
   knownOf(partition: PartitionNumber, origin: Origin): VersionVector;
   /**

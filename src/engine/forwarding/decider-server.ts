@@ -65,6 +65,8 @@ async function serve(options: DeciderServerOptions, question: DeciderQuestion): 
   if (after !== undefined && !(await reachPositions(options, after, leftMs))) throw lacksWrites(region);
   const answer = await (operations[kind] as Operation)(request, argument);
   if (kind === 'deleteConflict') return { answer, positions: positionsOf(options, [{ path: request.path }]) };
+  // The sender waits for the position in the answer's head.
+  options.gate.expedite();
   return {
     answer: kind === 'batch' || kind === 'bulk' ? withErrors(answer as BatchResult, encodeError) : answer,
   };

@@ -73,6 +73,7 @@ export class Majorities {
   /** Resolves when a majority has the writes, and no takeover runs. False if that takes until `endMs`. */
   awaitReports(goals: readonly Goal[], endMs: number): Promise<boolean> {
     const families = goals.map(({ family }) => family);
+    this.#options.gate.expedite();
     return this.#until(
       () => !this.isTakingOver && goals.every((goal) => this.#isHeld(goal)),
       families,

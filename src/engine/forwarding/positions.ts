@@ -13,6 +13,7 @@ import type { Runtime } from '../../runtime/index.ts';
 import { partitionOfKey } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { servingPartition, throughSplits } from '../catalog/region-partitions.ts';
+import type { LevelGate } from '../consistency/level-gate.ts';
 import { presentToken, sessionTokenOf } from '../consistency/request-gate.ts';
 import { isRedirect } from '../routing/redirect.ts';
 import { RETRY_SHARE } from './deciders.ts';
@@ -22,12 +23,15 @@ export interface PositionOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly host: Pick<PartitionHost, 'get'>;
+  readonly gate: Pick<LevelGate, 'expedite'>;
   readonly containers: Containers;
   readonly operationTimeoutMs: number;
 }
 
-/** What this shard has on disk of the places. */
-export function positionsOf({ directory, host }: PositionOptions, places: readonly Place[]): Position[] {
+/** What this shard has on disk of the places. Another region is going to wait for that. */
+export function positionsOf(options: PositionOptions, places: readonly Place[]): Position[] {
+  const { directory, host, gate } = options;
+  gate.expedite();
   const positions = new Map<number, Position>();
   for (const place of places) {
     const container = directory.findContainer(place.path.database, place.path.container);

@@ -45,6 +45,7 @@ export class Levels {
   readonly #options: LevelsOptions;
   readonly #replicationLag: ReplicationLag;
   readonly #reportListeners = new Set<(partition: PartitionNumber) => void>();
+  readonly #expediteListeners = new Set<() => void>();
   #demand: LevelDemand;
   #hasBegun: boolean;
 
@@ -249,6 +250,16 @@ export class Levels {
   onReported(listener: (partition: PartitionNumber) => void): () => void {
     this.#reportListeners.add(listener);
     return () => this.#reportListeners.delete(listener);
+  }
+
+  /** A request waits until other regions have the writes that are durable here. */
+  expedite(): void {
+    for (const listener of this.#expediteListeners) listener();
+  }
+
+  onExpedite(listener: () => void): () => void {
+    this.#expediteListeners.add(listener);
+    return () => this.#expediteListeners.delete(listener);
   }
 
   /** The writes that another region is known to have had on its disk. */

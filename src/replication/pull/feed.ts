@@ -20,7 +20,10 @@ const TURN_BYTES = 32 * 1024;
  * once; under load, one frame and one sync of the puller's log serve many writes.
  */
 const GATHER_MS = 5;
-/** The same interval at Strong, where a client waits until other regions have its write. */
+/**
+ * The same interval for entries that a client waits for, as at Strong or after a decided write. A lone one
+ * does not wait at all if the puller has confirmed every earlier frame, as in Nagle's algorithm.
+ */
 const AWAITED_GATHER_MS = 2;
 /** A batch of this many entries is sent without waiting for more. */
 const GATHERED_ENTRIES = 64;
@@ -46,7 +49,9 @@ export class Feed {
   readonly #scheduler: CooperativeScheduler;
   #isPumping = false;
   #isCommitMessageDue = false;
-  #isGathering = false;
+  #isExpedited = false;
+  /** The timer that ends the present wait for more entries. */
+  #gathering: { readonly endMs: number; readonly cancel: () => void } | undefined;
   #isClosed = false;
   #isTransfer = false;
   #sentAtMs = Number.NEGATIVE_INFINITY;
@@ -95,6 +100,13 @@ export class Feed {
 
   markDurable(numbers: readonly PartitionNumber[]): void {
     for (const number of numbers) this.#session.markDurable(number);
+    this.pump();
+  }
+
+  /** A client waits until the puller has the entries that are durable now. */
+  expedite(): void {
+    if (this.#session.nextRead() === undefined) return;
+    this.#isExpedited = true;
     this.pump();
   }
 
@@ -157,15 +169,19 @@ export class Feed {
   /** Whether to wait for more entries before sending. If so, it schedules a later `pump`. */
   #hasToGather(): boolean {
     const { runtime } = this.#options;
-    const gatherMs = this.#session.isAwaited ? AWAITED_GATHER_MS : GATHER_MS;
-    const waitMs = this.#sentAtMs + gatherMs - runtime.monotonicMs();
-    if (waitMs <= 0 || this.#session.readableEntries >= GATHERED_ENTRIES) return false;
-    if (this.#isGathering) return true;
-    this.#isGathering = true;
-    runtime.after(waitMs, () => {
-      this.#isGathering = false;
+    const isAwaited = this.#isExpedited || this.#session.isAwaited;
+    const { readableEntries, outbox } = this.#session;
+    if (isAwaited && readableEntries === 1 && outbox.isIdle) return false;
+    const endMs = this.#sentAtMs + (isAwaited ? AWAITED_GATHER_MS : GATHER_MS);
+    const waitMs = endMs - runtime.monotonicMs();
+    if (waitMs <= 0 || readableEntries >= GATHERED_ENTRIES) return false;
+    if (this.#gathering !== undefined && this.#gathering.endMs <= endMs) return true;
+    this.#gathering?.cancel();
+    const cancel = runtime.after(waitMs, () => {
+      this.#gathering = undefined;
       this.pump();
     });
+    this.#gathering = { endMs, cancel };
     return true;
   }
 
@@ -192,6 +208,7 @@ export class Feed {
       this.#send();
     }
     // Flush however the loop ended: the remaining entries may have been dropped with their partition.
+    this.#isExpedited = false;
     this.#sentAtMs = runtime.monotonicMs();
     this.#session.outbox.flush(this.#sentAtMs);
     this.#send();
