@@ -167,6 +167,8 @@ export interface RetryRequest extends RequestContext {
 export interface RetryResult extends FeedResult {
   /** The result of the write, if one of the container's partitions has it. It may not be committed yet. */
   readonly rows: readonly Buffer[];
+  /** Whether that write is one which a takeover cancels unless a majority has it. */
+  readonly isDecided?: boolean | undefined;
   /** With a `claim`: the command's highest. Infinity once a later command of the session has made one. */
   readonly highestClaim?: number | undefined;
   /**

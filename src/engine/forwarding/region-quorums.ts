@@ -61,6 +61,7 @@ export const QUORUM_API = 'quorum';
 const EXCHANGE_VERSION = 4;
 const RETRY_MS_MIN = 2;
 const RETRY_MS_MAX = 250;
+const TAKEOVER_POLL_MS = 20;
 
 export class RegionQuorums {
   readonly #options: RegionQuorumsOptions;
@@ -139,6 +140,27 @@ export class RegionQuorums {
    * @throws QuorumError `RequestTimeout`
    */
   async read<R>(quorum: Quorum, read: () => Promise<R>, isSame: (one: R, other: R) => boolean): Promise<R> {
+    for (;;) {
+      const { generation } = this.#options.engine.account.fencing;
+      const result = await this.#readOnce(quorum, read, isSame);
+      if (await this.hasNoFenceSince(generation, quorum)) return result;
+    }
+  }
+
+  /**
+   * A quorum also has the entries that a takeover cancels. So what a read has shown holds only if no fence was
+   * set since it began. Waits for a takeover that still runs. @throws QuorumError `RequestTimeout`
+   */
+  async hasNoFenceSince(generation: number, { size, timeoutMs }: Quorum): Promise<boolean> {
+    const { runtime, engine, operationTimeoutMs } = this.#options;
+    const isSettled = (): boolean => engine.account.fencing.deposedAt === undefined;
+    const waiting = { pollMs: TAKEOVER_POLL_MS, timeoutMs: timeoutMs ?? operationTimeoutMs };
+    if (!isSettled() && !(await waitUntil(runtime, isSettled, waiting)))
+      throw new QuorumError('RequestTimeout', size, 1);
+    return engine.account.fencing.generation === generation;
+  }
+
+  async #readOnce<R>(quorum: Quorum, read: () => Promise<R>, isSame: (a: R, b: R) => boolean): Promise<R> {
     const { engine, shards } = this.#options;
     const before = await this.#positionsOf(quorum);
     const seen = new RegionVectors().note(engine.account, before);

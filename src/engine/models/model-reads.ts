@@ -189,16 +189,19 @@ export class ModelReads {
     if (fence !== undefined) this.#options.attempts[fence](retry);
     await this.#options.prepared.awaitRetry(retry);
     const rows: Buffer[] = [];
+    let isDecided: boolean | undefined;
     for (const { partition } of parts) {
       partition.demandOpen();
       const earlier = fence === 'set' ? partition.retries.findAny(retry) : partition.retries.find(retry);
       if (typeof earlier !== 'object') continue;
       rows.push(asBuffer(earlier.result));
+      isDecided ||= earlier.isDecided;
       if (fence === 'set') await partition.settled(partition.applied.lsn);
     }
     return {
       ...this.#headOf(handle, parts, 0),
       rows,
+      isDecided,
       highestClaim,
       lacksWriter: parts[0] && lacksWriter(this.#options, handle, parts[0].partition),
       continuation: undefined,

@@ -51,7 +51,7 @@ const TRAIL_COMMANDS = 64;
 const NO_RESULT = new Uint8Array();
 
 /** A statement's first outcome, or `superseded` if its session has gone on to a later command. */
-export type EarlierOutcome = Pick<RetryRecord, 'writeCount' | 'result'> | 'superseded';
+export type EarlierOutcome = Pick<Executed, 'writeCount' | 'result' | 'isDecided'> | 'superseded';
 
 /** `time` is 0 if the stored record has none; `itemKey` then has no id. */
 interface Executed extends Pick<RetryRecord, 'writeCount' | 'result'>, Attempt, TermMark {
@@ -124,7 +124,8 @@ export class RetryTable {
     const executed = this.#executedIn(id, session)[statement];
     if (executed === undefined || isWitness(executed)) return undefined;
     if (isFenced(this.#fences(), executed.itemKey, executed)) return undefined;
-    return { writeCount: executed.writeCount, result: executed.result };
+    const { writeCount, result, isDecided } = executed;
+    return isDecided ? { writeCount, result, isDecided } : { writeCount, result };
   }
 
   /** Like `find`, for whichever statement of the command has been executed. */

@@ -141,6 +141,56 @@ test('the retry of a cancelled write runs again, also after a restart', async ()
   expect(await run('A', { find: 'stock' })).toMatchObject({ cursor: { firstBatch: [{ n: 0 }] } });
 });
 
+test.each(['stock', 'carts'])('the repeated commit of a cancelled transaction on %s fails', async (name) => {
+  const { regions, clients, outcome, run, settled } = await open();
+  regions.watchDeciders();
+  await regions.run(3_000);
+  const decider = name === 'stock' ? 'B' : 'A';
+  const session = { lsid: { id: 'one' }, txnNumber: 1, autocommit: false };
+  const commit = { commitTransaction: 1, ...session, ...MAJORITY, $db: 'admin' };
+  await run(decider, { ...SALE, update: name, ...session, startTransaction: true });
+  regions.isolate(decider);
+  const attempt = () => clients[decider].run(commit).catch((error) => error);
+  // As a driver does, it repeats the commit at once, when the fence is not yet set.
+  const repeated = attempt().then(attempt);
+  await regions.run(8_000);
+  expect(await settled(name)).toEqual([{ _id: 'a', n: 1 }]);
+  expect(await repeated).toBeInstanceOf(Error);
+  expect(await outcome(decider, commit)).toBe('NoSuchTransaction');
+});
+
+test('a majority read does not return a write that is cancelled while it waits', async () => {
+  const { regions, clients, settled } = await open();
+  regions.watchDeciders();
+  await regions.run(3_000);
+  regions.isolate('A');
+  const failing = (running) => running.catch(() => 'failed');
+  void failing(clients.A.run({ ...SALE, update: 'carts' }));
+  await regions.run(200);
+  const read = failing(clients.A.find('carts', { readConcern: { level: 'majority' } }));
+  await regions.run(7_000);
+  expect(await settled('carts')).toEqual([{ _id: 'a', n: 1 }]);
+  expect(await read).toBe('failed');
+  expect(await regions.until(clients.A.find('carts', { readConcern: { level: 'majority' } }))).toHaveLength(
+    1,
+  );
+});
+
+test('a takeover delays no retryable local write', async () => {
+  const { regions, run } = await open();
+  regions.watchDeciders();
+  await regions.run(3_000);
+  regions.isolate('A');
+  for (let txnNumber = 1; txnNumber <= 16; txnNumber++) {
+    const startMs = regions.runtime.elapsedMs;
+    for (const name of ['A', 'C'])
+      await run(name, { insert: 'carts', documents: [{ name }], lsid: { id: name }, txnNumber });
+    expect(regions.runtime.elapsedMs - startMs).toBeLessThan(200);
+    await regions.run(500);
+  }
+  expect(regions.directory.state.absent).toEqual({ A: 'deposed' });
+});
+
 test.each([3, 700])('the deletion of a partition key with %i items is cancelled', async (count) => {
   const { regions, directory } = await open();
   const { rid } = directory.findContainer(PATH.database, PATH.container);

@@ -248,10 +248,11 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   const concern = writeConcernOf(operation);
   if (isSnapshotRead(operation)) return services.sessions.snapshots.run(operation, command);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
+  const { generation } = services.engine.account.fencing;
   let reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
   if (operation.decided !== undefined) reply = onceConfirmed(operation, reply);
   if (operation.readsMajority || name === 'getMore')
-    reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done));
+    reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done, generation));
   if (concern === undefined) return reply;
   // The regions that confirm the writes get their watermark meanwhile.
   const written = Promise.resolve(reply).then((done) => {

@@ -46,7 +46,9 @@ export class MovedSessions {
 
   /** Also begins a new window if the first region or the epoch has changed. */
   #isInWindow(services: Services, nowMs: number): boolean {
-    const { regions, epoch } = services.engine.account;
+    const { regions, epoch: raised, takeoverEpochs = 0 } = services.engine.account;
+    // A takeover moves no client.
+    const epoch = raised - takeoverEpochs;
     const first = regions.find(({ name }) => !isDown(services, name))?.name;
     if (first !== this.#first || epoch !== this.#epoch) {
       this.#hasChanged = this.#first !== undefined;
@@ -68,8 +70,8 @@ export class MovedSessions {
   async takeOver(operation: Operation): Promise<void> {
     const { catalog, engine } = operation.services;
     const collection = catalog.find(operation.namespace);
-    // A home has every attempt, whichever region the client has sent it to.
-    if (collection === undefined || collection.record.term !== undefined) return;
+    // A decider has every attempt, whichever region the client has sent it to.
+    if (collection === undefined || operation.decided !== undefined) return;
     const regions = servingRegions(engine.account)
       .map(({ name }) => name)
       .filter(

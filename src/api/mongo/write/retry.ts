@@ -123,16 +123,19 @@ export class RetryableStatement {
     }
   }
 
-  async #requireNoRecord(collection: Collection, { rows: [row], lacksWriter }: RetryResult): Promise<void> {
+  async #requireNoRecord(collection: Collection, found: RetryResult): Promise<void> {
+    const [{ lacksWriter, isDecided }, [row]] = [found, found.rows];
     if (lacksWriter !== undefined && !this.isById && (lacksWriter || this.#operation.mayHaveMoved))
       this.key = { ...this.key, owesWitnesses: true };
     const { items } = this.#operation.services.engine;
     if (row === undefined) return;
     const text = resultOf(row).get(SHARD_KEY);
     const partitionKey = typeof text === 'string' ? [JSON.parse(text)] : UNSHARDED;
-    // The reply has to wait for the first attempt's commit and write concern, as a write would.
+    // The reply has to wait for the first attempt's commit and write concern, as a write would. A decided
+    // attempt counts only once a majority has it. If a takeover cancels it instead, the record is gone.
     const target = collection.target({ partitionKey, id: '~' }, this.key);
-    recordAttempt(this.#operation, target, await items.modify(target, () => ({ kind: 'keep' })));
+    const confirming = isDecided ? { ...target, awaitsMajority: true } : target;
+    recordAttempt(this.#operation, target, await items.modify(confirming, () => ({ kind: 'keep' })));
   }
 }
 

@@ -4,7 +4,7 @@
  */
 import { majorityOf, servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import { type Quorum, QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
 import { CODES, type Doc, doc, isNumeric, MongoError, toNumber } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 
@@ -91,9 +91,9 @@ function concernErrorOf(error: unknown): Doc {
 
 /**
  * Holds the reply of a `majority` read, or of its `getMore`, until a majority has all that it may show. A
- * region keeps no older state to answer from.
+ * region keeps no older state to answer from. `generation` is that of the fences when the command began.
  */
-export async function onceMajorityHolds(operation: Operation, reply: Doc): Promise<Doc> {
+export async function onceMajorityHolds(operation: Operation, reply: Doc, generation: number): Promise<Doc> {
   const { work, readContext, readsMajority } = operation.continued ?? operation;
   if (!readsMajority) return reply;
   const { account, region } = operation.services.engine;
@@ -105,8 +105,10 @@ export async function onceMajorityHolds(operation: Operation, reply: Doc): Promi
   const servedBy = readContext?.servedBy ?? region;
   try {
     if (servedBy !== region) await operation.interruption.race(quorums.catchUpWith(servedBy, scope));
-    await operation.interruption.race(quorums.confirm({ ...scope, size, timeoutMs: operation.remainingMs }));
-    return reply;
+    const quorum = (): Quorum => ({ ...scope, size, timeoutMs: operation.remainingMs });
+    await operation.interruption.race(quorums.confirm(quorum()));
+    if (await operation.interruption.race(quorums.hasNoFenceSince(generation, quorum()))) return reply;
+    throw new MongoError('HostUnreachable', 'A takeover may have cancelled writes that the read has seen');
   } catch (error) {
     if (!(error instanceof QuorumError)) throw error;
     throw new MongoError('MaxTimeMSExpired', `The read concern majority is not met. ${error.message}`);
