@@ -66,9 +66,12 @@ export function reasonsToDecide(
   operations: readonly BatchOperation[],
 ): (string | undefined)[] {
   const keys = decidedKeysOf(service, scope.path);
-  return operations.map(({ type, ifMatch, resourceBody: body }) => {
+  return operations.map(({ type, ifMatch, ifNoneMatch, resourceBody: body }) => {
     if (keys === undefined || type === 'Read') return undefined;
-    return reasonToDecide({ kind: type === 'Delete' ? 'delete' : KINDS[type], ifMatch, body }, keys);
+    return reasonToDecide(
+      { kind: type === 'Delete' ? 'delete' : KINDS[type], ifMatch, ifNoneMatch, body },
+      keys,
+    );
   });
 }
 

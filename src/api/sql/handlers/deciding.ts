@@ -1,28 +1,44 @@
 /** Which NoSQL writes one region decides, and why. All others are local. */
 import type { ContainerRecord } from '../../../account/index.ts';
 import { isJsonObject } from '../../../base/index.ts';
-import type { BatchOperation, ContainerPath } from '../../../engine/index.ts';
+import type { BatchOperation, ContainerPath, TriggerNames } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { isAtOrAbove, parsePatch, type UniqueKeys, uniqueKeysOf } from '../../../resource/index.ts';
 import type { Exchange, Service } from '../http/exchange.ts';
 
 export interface Write {
   readonly ifMatch?: string | undefined;
+  readonly ifNoneMatch?: string | undefined;
+  readonly triggers?: TriggerNames | undefined;
   readonly kind: BatchOperation['kind'] | 'execute';
-  readonly body?: Buffer;
+  readonly body?: Buffer | undefined;
 }
 
 const ETAG = 'a write with If-Match';
+const NO_ETAG = 'a write with If-None-Match';
+const TRIGGER = 'a write with a trigger';
 const CONDITION = 'a patch with a condition';
 const UNIQUE = 'a write of a unique key';
 const PROCEDURE = 'a stored procedure';
 
 const keysByRecord = new WeakMap<ContainerRecord, UniqueKeys>();
 
+export function writeOf(
+  kind: Write['kind'],
+  { ifMatch, ifNoneMatch, triggers }: Omit<Write, 'kind'>,
+  body?: Buffer,
+): Write {
+  return { kind, ifMatch, ifNoneMatch, triggers, body };
+}
+
 /** Undefined for a local write. `keys` are the container's unique keys. */
-export function reasonToDecide({ kind, ifMatch, body }: Write, keys: UniqueKeys): string | undefined {
+export function reasonToDecide(write: Write, keys: UniqueKeys): string | undefined {
+  const { kind, ifMatch, ifNoneMatch, triggers, body } = write;
   if (kind === 'execute') return PROCEDURE;
+  // Like a procedure, a trigger can read other items and then write.
+  if (triggers !== undefined) return TRIGGER;
   if (kind !== 'create' && ifMatch !== undefined && ifMatch !== '*') return ETAG;
+  if (kind !== 'create' && kind !== 'read' && ifNoneMatch !== undefined) return NO_ETAG;
   if (kind === 'patch') return body && reasonOfPatch(body, keys);
   return keys.length > 0 && kind !== 'read' && kind !== 'delete' ? UNIQUE : undefined;
 }

@@ -21,7 +21,7 @@ import { addRequestId, isIdempotent } from '../http/request-id.ts';
 import { feedResponse, itemResponse } from '../http/response.ts';
 import { handleBatch, isBatch } from './batch-handler.ts';
 import { handleChangeFeed } from './change-feed-handler.ts';
-import { markIfDecided } from './deciding.ts';
+import { markIfDecided, writeOf } from './deciding.ts';
 import { handleItemQuery, handleQueryPlan } from './query-handlers.ts';
 
 /** `…/docs`: one path for feeds, queries, plans, batches, upserts and creates, told apart by headers. */
@@ -49,7 +49,7 @@ export function handleItem(exchange: Exchange): Reply {
     case 'PUT':
       addTriggers(request, target);
       if (!isIdempotent(target)) addRequestId(exchange, target);
-      markIfDecided(exchange, target, [{ kind: 'replace', ifMatch: target.ifMatch }]);
+      markIfDecided(exchange, target, [writeOf('replace', target)]);
       return items
         .replace(target, request.body)
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
@@ -57,14 +57,14 @@ export function handleItem(exchange: Exchange): Reply {
       refuseTriggers(request);
       if (isEmptyPatch(request.body)) return unmodified(exchange, target);
       addRequestId(exchange, target);
-      markIfDecided(exchange, target, [{ kind: 'patch', ifMatch: target.ifMatch, body: request.body }]);
+      markIfDecided(exchange, target, [writeOf('patch', target, request.body)]);
       return items
         .patch(target, request.body)
         .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
     case 'DELETE':
       addTriggers(request, target);
       addRequestId(exchange, target);
-      markIfDecided(exchange, target, [{ kind: 'delete', ifMatch: target.ifMatch }]);
+      markIfDecided(exchange, target, [writeOf('delete', target)]);
       return items.delete(target).then((answer) => itemResponse(exchange, answer));
     default:
       throw methodNotAllowed(request);
@@ -109,7 +109,7 @@ function writeItem(exchange: Exchange): Reply {
   addTriggers(request, write);
   const isUpsert = isSet(request, 'x-ms-documentdb-is-upsert');
   if (!isUpsert || !isIdempotent(write)) addRequestId(exchange, write);
-  markIfDecided(exchange, write, [{ kind: isUpsert ? 'upsert' : 'create', ifMatch: write.ifMatch }]);
+  markIfDecided(exchange, write, [writeOf(isUpsert ? 'upsert' : 'create', write)]);
   const done = isUpsert ? items.upsert(write) : items.create(write);
   return done.then((answer) => itemResponse(exchange, answer, isMinimal(request)));
 }
