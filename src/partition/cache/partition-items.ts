@@ -86,7 +86,7 @@ export class PartitionItems {
   readonly losses: Losses;
   /** Whether entries record the versions that they replace, for the container's all-versions feed. */
   keepsHistory = false;
-  /** Items that a unique key has hidden or revealed, and that the all-versions feed has yet to report. */
+  /** Items that have changed without a write, and that the feeds have yet to report. */
   readonly #unreported = new Set<ItemKey>();
   /** The hidden items that have changed since the last `judge`. */
   readonly #wereHidden = new Set<ItemKey>();
@@ -259,9 +259,9 @@ export class PartitionItems {
     this.judge();
   }
 
-  /** The all-versions feed may have shown cancelled writes of these items, so each gets a notice. */
+  /** A feed may have shown cancelled writes of these items, so each gets a notice. */
   noteCancelled(keys: Iterable<ItemKey>): void {
-    if (this.keepsHistory) for (const key of keys) this.#unreported.add(key);
+    for (const key of keys) this.#unreported.add(key);
   }
 
   #setState(key: ItemKey, before: HeldItem | undefined, state: ItemState): void {

@@ -281,7 +281,7 @@ export class LocalWrites implements TransactionHost {
 
   /**
    * Logs a notice for a batch of the items that a unique key has hidden or revealed, or a takeover has rolled
-   * back, so that the all-versions feed reports them. Undefined if there are none. A standby logs none: its
+   * back, so that the change feed reports them. Undefined if there are none. A standby logs none: its
    * origin is not `isOurs`.
    * @throws DatabaseError if this region may not write now.
    */

@@ -126,6 +126,30 @@ test('a change stream that has shown cancelled writes reports the restored docum
   expect(await follow()).toEqual(documents);
 });
 
+test('the feed of latest versions reports the restored item', async () => {
+  const { regions, settled } = await open();
+  const items = regions.items('A');
+  await regions.until(
+    items.upsert({ path: PATH, partitionKey: ['p'], body: json({ id: 'a', pk: 'p', n: 1 }) }),
+  );
+  regions.watchDeciders();
+  await regions.run(3_000);
+  let start = { kind: 'now' };
+  const follow = async () => {
+    const { etag, rows } = await regions.until(items.changes({ path: PATH, mode: 'latest', start }));
+    start = { kind: 'etag', etag };
+    return rows.map((row) => JSON.parse(String(row))).at(-1);
+  };
+  await follow();
+  regions.isolate('A');
+  await regions.refusal(items.patch({ ...itemOf('a'), isSerial: true }, increment('/n')));
+  expect(await follow()).toMatchObject({ n: 2 });
+  await regions.run(3_000);
+  await settled();
+  await regions.run(20_000);
+  expect(await follow()).toMatchObject({ n: 1 });
+});
+
 test('the retry of a cancelled write runs again, also after a restart', async () => {
   const { regions, rid, crash, outcome, run, settled } = await open();
   const retryable = { ...SALE, lsid: { id: 'one' }, txnNumber: 1 };
