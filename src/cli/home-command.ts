@@ -39,6 +39,8 @@ export function pathOfHome({ database, container }: Omit<NamedHome, 'region'>): 
   return printable(container === undefined ? database : `${database}/${container}`);
 }
 
+const DEFAULT = 'has no home: one region decides its writes with a condition';
+
 const LIST: Order = {
   method: 'GET',
   path: '/homes',
@@ -56,7 +58,7 @@ function change(path: string, choice: object): Order {
     if (merge) return [`every write of ${path} is local`];
     if (inheritsMerge) return [`every write of ${path} is local, as in its database`];
     if (region !== null) return [`the home of ${path} is ${region}`];
-    return [inherits ? `${path} has the home of its database, ${inherits}` : `${path} has no home`];
+    return [inherits ? `${path} has the home of its database, ${inherits}` : `${path} ${DEFAULT}`];
   };
   return { method: 'POST', path: '/homes', body: { ...homeTarget(path), ...choice }, tell };
 }

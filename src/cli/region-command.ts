@@ -24,6 +24,8 @@ export interface Listed {
   readonly status: string;
   readonly role: string;
   readonly isRunning: boolean;
+  readonly isDecider?: true;
+  readonly isDeposed?: true;
 }
 
 /** Runs `orrery regions …` and returns the exit code. */
@@ -151,8 +153,8 @@ function describeChange({ region, status, isDrained }: Changed): string {
 /** One aligned line for each region. */
 export function describeList(rows: readonly Listed[]): string[] {
   const width = Math.max(0, ...rows.map(({ region }) => region.length));
-  return rows.map(({ region, status, role, isRunning }) => {
-    const down = isRunning ? '' : '  not running';
-    return `${region.padEnd(width)}  ${status.padEnd(7)}  ${role}${down}`;
+  return rows.map(({ region, status, role, isRunning, isDecider, isDeposed }) => {
+    const notes = [isDecider && 'decider', isDeposed && 'deposed', !isRunning && 'not running'];
+    return [region.padEnd(width), status.padEnd(7), role, ...notes.filter(Boolean)].join('  ');
   });
 }

@@ -2,6 +2,7 @@
 import {
   type ContainerRecord,
   DEFAULT_LOG_GROUP,
+  deciderOf,
   displayedRegionName,
   type FailoverReport,
   findRegion,
@@ -44,6 +45,8 @@ const FIELDS: Readonly<Record<string, readonly string[]>> = {
 export async function regionRows(deployment: Deployment): Promise<JsonObject[]> {
   const { state } = deployment.directory;
   const serving = servingRegions(state).map(({ name }) => name);
+  const hasRivals = state.multipleWriteRegions && serving.length > 1;
+  const decider = hasRivals ? deciderOf(state, { region: '', isSerial: true }).region : undefined;
   return Promise.all(
     state.regions.map(async ({ name, phase }): Promise<JsonObject> => {
       const priority = serving.indexOf(name);
@@ -53,6 +56,8 @@ export async function regionRows(deployment: Deployment): Promise<JsonObject[]> 
         role: shownRole(state, name),
         ...(priority < 0 ? {} : { failoverPriority: priority }),
         isRunning: (await deployment.status(name)) !== undefined,
+        ...(name === decider && { isDecider: true }),
+        ...(state.absent?.[name] === 'deposed' && { isDeposed: true }),
       };
     }),
   );

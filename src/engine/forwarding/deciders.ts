@@ -108,13 +108,19 @@ export async function untilDecided<A>(
     // Another region's 403/3 would make the client avoid this one, for its other containers too.
     if (runtime.monotonicMs() + 2 * RETRY_MS < endMs) continue;
     const retryAfterMs = outages.note(decider.region, sinceMs);
-    const message = refusal?.message ?? handoverMessage(decider);
+    const message = refusal === undefined ? handoverMessage(decider) : refusedMessage(decider, refusal);
     throw new DatabaseError(
       'ServiceUnavailable',
       message,
       retryAfterMs === undefined ? {} : { retryAfterMs },
     );
   }
+}
+
+function refusedMessage({ kind }: Decider, { code, message }: DatabaseError): string {
+  if (code !== 'RegionDown' || (kind !== 'serial' && kind !== 'home')) return message;
+  const role = kind === 'home' ? "is this container's home" : 'decides the requests with a condition';
+  return `${message} It ${role}. The request had no effect.`;
 }
 
 function handoverMessage({ region, awaited }: Decider): string {
