@@ -9,7 +9,7 @@ import { CatalogIndex } from './catalog/catalog-index.ts';
 import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
-import { type ForwardedCommand, serveForwarded } from './nodes/homes.ts';
+import { type ForwardedCommand, renewForwarded, serveForwarded } from './nodes/homes.ts';
 import { type NodeMessage, RegionNodes, type WatermarkMessage } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
@@ -119,6 +119,7 @@ function startExpiry(services: Services): Cancel {
     services.activity.sessions.forgetBefore(oldestMs);
     for (const [session, { startedMs }] of services.forwardedTransactions)
       if (startedMs < oldestMs) services.forwardedTransactions.delete(session);
+    renewForwarded(services);
     services.capped.forgetDropped(services);
     services.activity.forgetDropped(services);
     cancel = runtime.after(EXPIRY_INTERVAL_MS, expire);

@@ -89,6 +89,8 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
 interface ForwardedTransaction {
   readonly lsid: Value;
   readonly userId: string | undefined;
+  /** As the other region knows the client. */
+  readonly client: Client;
   readonly txnNumber: number;
   readonly startedMs: number;
   readonly to: Destination;
@@ -119,6 +121,7 @@ export interface SessionTable {
   /** The session's command runs in a home. Its client uses this region all the same. */
   noteForwarded(services: Services, id: string): void;
   holds(id: string, txnNumber: number): boolean;
+  renew(by: Operation, lsids: readonly Doc[]): void;
   end(by: Operation, lsids?: readonly Doc[]): void;
   expire(nowMs: number): void;
 }

@@ -59,6 +59,8 @@ async function open(options = {}) {
     await sql.upsert({ id: 'a', n: 0, left: 1 });
     await sql.upsert({ id: 'b', n: 0 });
     await sql.send('POST /dbs/d/colls/c/sprocs', { id: 'sell', body: PROCEDURE });
+    const trigger = { id: 'sell', body: PROCEDURE, triggerType: 'Post', triggerOperation: 'All' };
+    await sql.send('POST /dbs/d/colls/c/triggers', trigger);
     const uniqueKeyPolicy = { uniqueKeys: [{ paths: ['/name'] }] };
     await sql.send('POST /dbs/d/colls', { id: 'u', partitionKey: { paths: ['/pk'] }, uniqueKeyPolicy });
     await sql.send(`POST ${UNIQUE_DOCS}`, { id: 'a', pk: 'p', name: 'ada', n: 0 }, KEY_P);
@@ -136,6 +138,14 @@ const DECIDED = {
   'NoSQL stored procedure': ({ sql }) => sql.send('POST /dbs/d/colls/c/sprocs/sell', [], KEY_P).then(isOk),
   'NoSQL unique key': ({ sql, region }) =>
     sql.send(`POST ${UNIQUE_DOCS}`, { id: region, pk: 'p', name: 'zed' }, KEY_P).then(isOk),
+  'NoSQL If-None-Match': ({ sql }) => {
+    const headers = { ...KEY_P, 'x-ms-documentdb-is-upsert': 'true', 'if-none-match': '*' };
+    return sql.send(`POST ${DOCS}`, { id: 'once', pk: 'p' }, headers).then(isOk);
+  },
+  'NoSQL trigger': ({ sql, region }) => {
+    const headers = { ...KEY_P, 'x-ms-documentdb-post-trigger-include': 'sell' };
+    return sql.send(`POST ${DOCS}`, { id: region, pk: 'p' }, headers).then(isOk);
+  },
   'Table If-Match': ({ table, entityEtag }) =>
     table.send('MERGE', ENTITY, { n: 1 }, { 'if-match': entityEtag }).then(isOk),
   'Table batch with If-Match': async ({ table, entityEtag }) => {
@@ -437,6 +447,55 @@ test('a transaction finds the decider from a collection that merges, and stays i
     await expect(until(attempt(1))).rejects.toMatchObject({ codeName: 'WriteConflict' });
     expect(await until(attempt(2))).toMatchObject({ ok: 1 });
   }
+});
+
+test('a transaction finds the decider after a statement without a collection', async () => {
+  const { sides, until } = await open();
+  const session = inTransaction('one', 1);
+  const { mongo } = sides[2];
+  const pipeline = [{ $documents: [{}] }];
+  await until(mongo.run({ aggregate: 1, pipeline, cursor: {}, ...session, startTransaction: true }));
+  await until(mongo.run({ ...TAKE, ...session }));
+  expect(await until(mongo.run({ commitTransaction: 1, ...session, $db: 'admin' }))).toMatchObject({ ok: 1 });
+});
+
+test('a home that a transaction has only read does not void its conditions', async () => {
+  const { regions, sides, until } = await open();
+  await until(regions.changes.setHome(regions.directory.findContainer('mongo', 'u').rid, 'C'));
+  const { mongo } = sides[2];
+  const attempt = async (number) => {
+    const session = inTransaction('one', number);
+    await mongo.run({ find: 'u', ...session, startTransaction: true });
+    return mongo.run({ ...TAKE, ...session });
+  };
+  await until(sides[0].mongo.run({ ...TAKE, writeConcern: { w: 1 } }));
+  await expect(until(attempt(1))).rejects.toMatchObject({ codeName: 'WriteConflict' });
+  expect(await until(attempt(2))).toMatchObject({ n: 0 });
+});
+
+test('the decider keeps a slow transaction, and ends one whose region is cut off', async () => {
+  const { regions, sides, until } = await open();
+  const [session, { mongo }] = [inTransaction('one', 1), sides[2]];
+  const add = update({ _id: 1 }, { $inc: { n: 1 } });
+  await until(mongo.run({ ...add, ...session, startTransaction: true }));
+  await regions.run(20_000);
+  await until(mongo.run({ ...add, ...session }));
+  regions.isolate('C');
+  const startMs = regions.runtime.elapsedMs;
+  await until(sides[0].mongo.run(add));
+  expect(regions.runtime.elapsedMs - startMs).toBeLessThan(8_000);
+  expect(await until(sides[0].mongo.find('c', { filter: { _id: 1 } }))).toMatchObject([{ n: 1 }]);
+});
+
+test('a linearizable read sees what a majority has, and fails in a minority', async () => {
+  const { regions, sides, until } = await open();
+  const read = () => sides[2].mongo.find('c', { filter: { _id: 1 }, readConcern: { level: 'linearizable' } });
+  regions.isolate('C');
+  await until(sides[0].mongo.run(TAKE));
+  await expect(until(read())).rejects.toMatchObject({ codeName: 'MaxTimeMSExpired' });
+  regions.heal();
+  const retried = async () => read().catch(() => sides[2].mongo.run({ ping: 1 }).then(retried));
+  expect(await until(retried())).toMatchObject([{ left: 0 }]);
 });
 
 test("the profiler of the client's region names the decider", async () => {

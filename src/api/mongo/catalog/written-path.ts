@@ -10,6 +10,11 @@ export function namedPath(command: Doc): ContainerPath | undefined {
   return pathOf(command.get('$db'), command.get(firstName(command) ?? ''));
 }
 
+/** Where a transaction begins. A statement that names no collection stands for its database. */
+export function firstPath(command: Doc): ContainerPath | undefined {
+  return namedPath(command) ?? pathOf(command.get('$db'), '$cmd');
+}
+
 /** That of the collection whose documents the command writes, if it does. */
 export function writtenPath(command: Doc): ContainerPath | undefined {
   const name = firstName(command) ?? '';

@@ -2,6 +2,7 @@
 
 import { findRegion, isWriteRegion, needsMajority, type RegionRecord } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
+import type { ContainerPath } from '../../../engine/index.ts';
 import { imitatesAzure, payComputation } from '../../protocol/index.ts';
 import {
   Binary,
@@ -31,7 +32,12 @@ import { ROLE_COMMANDS } from '../users/role-commands.ts';
 import { USER_COMMANDS } from '../users/user-commands.ts';
 import { SEARCH_INDEX_COMMANDS } from '../vectors/search-index-commands.ts';
 import { markIfDecided, onceConfirmed } from '../write/decided-commands.ts';
-import { onceMajorityHolds, onceReplicated, writeConcernOf } from '../write/write-concern.ts';
+import {
+  collectMajority,
+  onceMajorityHolds,
+  onceReplicated,
+  writeConcernOf,
+} from '../write/write-concern.ts';
 import { AGGREGATE_COMMANDS } from './aggregate.ts';
 import { COLLECTION_COMMANDS } from './collections.ts';
 import { CONCERN_COMMANDS } from './concerns.ts';
@@ -243,13 +249,15 @@ function executeNow(operation: Operation): Doc | Promise<Doc> {
   if (command.access === 'write') operation.requireWriteAccess();
   if (command.isTransactional && isSecondary(services)) checkSecondary(operation, command);
   markIfDecided(operation);
-  applyReadConcern(operation);
+  const collected = applyReadConcern(operation);
   if (command.followsReadPreference) applyMaxStaleness(operation);
   const concern = writeConcernOf(operation);
   if (isSnapshotRead(operation)) return services.sessions.snapshots.run(operation, command);
   const hasSessionState = command.access !== 'open' && (body.has('txnNumber') || body.has('autocommit'));
   const { generation } = services.engine.account.fencing;
-  let reply = hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  const run = (): Doc | Promise<Doc> =>
+    hasSessionState ? services.sessions.run(operation, command) : command.run(operation);
+  let reply = collected === undefined ? run() : collectMajority(operation, collected).then(run);
   if (operation.decided !== undefined) reply = onceConfirmed(operation, reply);
   if (operation.readsMajority || name === 'getMore')
     reply = Promise.resolve(reply).then((done) => onceMajorityHolds(operation, done, generation));
@@ -329,9 +337,10 @@ function checkSecondary(operation: Operation, command: Command): void {
     throw new MongoError('NotPrimaryNoSecondaryOk', 'not primary and secondaryOk=false');
 }
 
-function applyReadConcern(operation: Operation): void {
+/** Returns the collection for which this region must first get the writes that a majority has, if any. */
+function applyReadConcern(operation: Operation): ContainerPath | undefined {
   const concern = operation.nested('readConcern');
-  if (concern === undefined) return;
+  if (concern === undefined) return undefined;
   const { account } = operation.services.engine;
   // `provenance` only tells where the concern came from.
   concern.string('provenance');
@@ -351,22 +360,27 @@ function applyReadConcern(operation: Operation): void {
   operation.readsMajority =
     level === 'majority' && !operation.body.has('autocommit') && !imitatesAzure(operation.services);
   // A decided command reads in its own region, whichever region the session has used before.
-  if (operation.decided !== undefined) return;
+  if (operation.decided !== undefined) return undefined;
   const read = level === 'linearizable' ? namedPath(operation.body) : undefined;
   if (read !== undefined && operation.services.forwarder?.homeOf(read) !== undefined) {
     operation.readContext = { isSerial: true };
     // The shard that answers confirms only its own part of what was read.
     operation.readsMajority = account.shards !== undefined && needsMajority(account);
-    return;
+    return undefined;
   }
   if (level === 'available') operation.readContext = { consistency: 'Eventual' };
-  if (level === 'linearizable' && account.regions.length > 1)
-    operation.readContext = { consistency: 'Strong' };
+  if (level === 'linearizable' && account.regions.length > 1) {
+    if (account.consistency.level === 'Strong' || imitatesAzure(operation.services))
+      operation.readContext = { consistency: 'Strong' };
+    else operation.readsMajority = true;
+    if (operation.readsMajority) return read;
+  }
   const after = concern.value('afterClusterTime');
-  if (after === undefined || operation.body.has('txnNumber')) return;
+  if (after === undefined || operation.body.has('txnNumber')) return undefined;
   if (!(after instanceof Timestamp)) concern.wrongType('afterClusterTime', 'timestamp');
   const servedBy = awaitedWatermarkOf(operation)?.region.name;
   if (servedBy !== undefined) operation.readContext = { ...operation.readContext, servedBy };
+  return undefined;
 }
 
 /** Regions do not report their lag to drivers, so only the primary is known to meet `maxStalenessSeconds`. */

@@ -42,6 +42,13 @@ export function localSessions({ services: { activity, engine } }: Operation, opt
     );
 }
 
+/** Any command revives an expired session. Only a transaction from another region needs this one. */
+function refreshSessions(operation: Operation): Doc {
+  if (operation.client.region !== undefined)
+    operation.services.sessions.renew(operation, operation.documents(operation.name) ?? []);
+  return doc({});
+}
+
 async function endTransaction(operation: Operation): Promise<Doc> {
   const transaction = operation.transaction ?? operation.missing('autocommit');
   if (operation.name === 'commitTransaction') await transaction.commit(operation);
@@ -63,8 +70,7 @@ function killCursors(operation: Operation): Doc {
 
 export const SESSION_COMMANDS: Commands = {
   startSession: { access: 'read', run: startSession },
-  // Any command revives an expired session, so there is nothing to refresh.
-  refreshSessions: { access: 'read', run: () => doc({}) },
+  refreshSessions: { access: 'read', run: refreshSessions },
   endSessions: { access: 'read', run: endSessions },
   killSessions: { access: 'read', run: endSessions },
   killAllSessions: { access: 'write', run: endSessions },

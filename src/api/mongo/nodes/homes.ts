@@ -11,13 +11,14 @@ import type { HybridTime } from '../../../causality/index.ts';
 import type { ContainerPath, Place, Position, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, decodeDocument, doc, MongoError, toNumber } from '../bson/index.ts';
-import { mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
+import { firstPath, mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
 import { Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
 import type { Advice } from '../session/next-attempts.ts';
+import { TRANSACTION_LIFETIME_MS } from '../session/provisionals.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
 import { reasonIn } from '../write/decided-commands.ts';
@@ -58,6 +59,8 @@ const ROLE_ERRORS: readonly unknown[] = [
   'ShutdownInProgress',
 ];
 const SESSION_ENDS = ['endSessions', 'killSessions', 'killAllSessions'];
+/** Most transactions end before they need a renewal. */
+const RENEWAL_AGE_MS = 500;
 const PARKED_POLL_MS = 20;
 const MAX_TIME_MS_MAX = 2 ** 31 - 1;
 
@@ -171,7 +174,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
 
   const isStart = isTransaction && command.has('startTransaction');
   if ((isTransaction && !isStart) || isSecondary(services) || parkedPathOf(request)) return undefined;
-  const first = isStart ? namedPath(command) : writtenPath(command);
+  const first = isStart ? firstPath(command) : writtenPath(command);
   const advice = isStart && first ? services.nextAttempts.begin(session, txnNumber, first) : undefined;
   const path = advice?.decided ?? first;
   if (path === undefined) return undefined;
@@ -186,6 +189,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     txnNumber,
     lsid: command.get('lsid') ?? null,
     userId: request.client.userId,
+    client: messageOf(request).client,
     startedMs: services.runtime.nowMs(),
     isOpen: true,
   };
@@ -237,6 +241,22 @@ function abort(forwarder: RequestForwarder, request: Request, session: string): 
   forwarder
     .continueAt(to, 'mongo', messageOf({ ...request, payload }))
     .catch((error: unknown) => toMongoError(error, services));
+}
+
+/**
+ * Renews the open transactions that this node has sent elsewhere. Their region aborts one that it no longer
+ * hears of, so that a cut or a crash here does not hold its locks for its whole lifetime.
+ */
+export function renewForwarded(services: Services): void {
+  const { forwarder, forwardedTransactions, runtime, clock } = services;
+  for (const { lsid, client, to, startedMs, isOpen } of forwardedTransactions.values()) {
+    const ageMs = runtime.nowMs() - startedMs;
+    if (!isOpen || ageMs < RENEWAL_AGE_MS || ageMs > TRANSACTION_LIFETIME_MS) continue;
+    const payload = payloadOf(doc({ refreshSessions: [lsid], $db: 'admin' }));
+    forwarder
+      ?.continueAt(to, 'mongo', { payload, client, time: clock.now } satisfies ForwardedCommand)
+      .catch((error: unknown) => toMongoError(error, services));
+  }
 }
 
 /** The home's side. */

@@ -94,6 +94,10 @@ export class Sessions implements SessionTable {
     return session?.txnNumber === txnNumber && session.transaction !== undefined;
   }
 
+  renew({ startedMs }: Operation, lsids: readonly Doc[]): void {
+    for (const lsid of lsids) this.#sessions.get(idOf(lsid))?.transaction?.renew(startedMs);
+  }
+
   /** Ends the given sessions, or all, as far as the client may. */
   end(by: Operation, lsids?: readonly Doc[]): void {
     for (const id of lsids?.map(idOf) ?? this.#sessions.keys()) {

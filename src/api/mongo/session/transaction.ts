@@ -5,6 +5,7 @@
  * See commit-writes.ts for the ways in which it commits.
  */
 
+import { clusterVersionOf } from '../../../account/index.ts';
 import { memoryCap } from '../../../base/index.ts';
 import {
   type ContainerPath,
@@ -17,12 +18,12 @@ import { DatabaseError } from '../../../errors/index.ts';
 import type { Admission } from '../../protocol/index.ts';
 import { doc, MongoError } from '../bson/index.ts';
 import type { Collection, Creation } from '../catalog/collection.ts';
-import { namedPath, writtenPath } from '../catalog/written-path.ts';
+import { firstPath, writtenPath } from '../catalog/written-path.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
-import { markDecided } from '../write/decided-commands.ts';
+import { markDecided, reasonIn } from '../write/decided-commands.ts';
 import { TRANSACTION } from '../write/deciding.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult } from '../write/retry.ts';
@@ -46,11 +47,17 @@ import { Turns } from './turns.ts';
 
 const NOT_READ = { rows: [], charge: 0 };
 const BYTES_MAX = 128 << 20;
+/** A transaction from another region ends if that region has not renewed it for this long. */
+const SILENCE_MS = 5_000;
+/** The cluster version from which regions renew the transactions that they forward. */
+const RENEWAL_VERSION = 4;
 
 export class Transaction implements OpenTransaction {
   readonly creations: Creations;
   readonly #startedMs: number;
   readonly #startRevision: number;
+  /** When its client's region has last renewed it. Infinite if it needs no renewal. */
+  #renewedMs: number;
   /** Shared by all transactions of the region. */
   readonly #memory: { bytes: number };
   #bytes = 0;
@@ -81,8 +88,8 @@ export class Transaction implements OpenTransaction {
   readonly #advise: (advice: Omit<Advice, 'first'>) => void;
   /** Whether it writes to a collection whose home is this region. */
   #isAtHome = false;
-  /** Whether it has come here for a collection's home. It then writes to other collections here too. */
-  readonly #isAnchored: boolean;
+  /** Set if it has come here for a collection's home, to read it or to write to it. */
+  readonly #anchor: 'read' | 'write' | undefined;
   /** The first collection that it writes to as the decider or as the home. */
   #decided: { readonly path: ContainerPath; readonly isSerial: boolean } | undefined;
   /** See `Operation.lacking`. The snapshot may lack these writes. */
@@ -100,6 +107,9 @@ export class Transaction implements OpenTransaction {
     this.#memory = memory;
     this.#lacking = operation.lacking ?? [];
     const { services } = operation;
+    const isRenewed =
+      operation.client.region !== undefined && clusterVersionOf(services.engine.account) >= RENEWAL_VERSION;
+    this.#renewedMs = isRenewed ? operation.startedMs : Infinity;
     const id = services.runtime.uuid();
     this.#tracksReads = services.engine.account.shards !== undefined;
     this.#admission = admissionOf(services, () => {
@@ -114,12 +124,13 @@ export class Transaction implements OpenTransaction {
       lost: snapshotLost,
       ...(this.#lacking.length > 0 && { catchUp: (collection) => this.#catchUp(collection) }),
     });
-    const path = namedPath(operation.body);
+    const path = firstPath(operation.body);
     this.#running = path && services.forwarder?.longRequests.begin(path);
-    const anchor =
-      operation.anchor ?? services.nextAttempts.decidedOf(commit.session, commit.sequence) ?? path;
+    const written = operation.anchor ?? services.nextAttempts.decidedOf(commit.session, commit.sequence);
+    const anchor = written ?? path;
     const home = anchor && services.forwarder?.homeOf(anchor);
-    this.#isAnchored = home !== undefined && decidesNow(home, services.engine.region);
+    if (home !== undefined && decidesNow(home, services.engine.region))
+      this.#anchor = written ? 'write' : 'read';
     this.#advise = (advice) => {
       const { nextAttempts, runtime } = services;
       if (path)
@@ -131,6 +142,7 @@ export class Transaction implements OpenTransaction {
   adopt(operation: Operation): void {
     const isCommit = operation.name === 'commitTransaction';
     this.#statement = operation;
+    this.renew(operation.startedMs);
     operation.transaction = this;
     const decided = isCommit && this.hasWritten() ? this.#decided : undefined;
     if (decided) markDecided(operation, decided.path, decided.isSerial ? TRANSACTION : undefined);
@@ -249,12 +261,20 @@ export class Transaction implements OpenTransaction {
     throw new MongoError('WriteConflict', `${message} Retry it in this session, and it runs there.`);
   }
 
-  /** Sends the next attempt to the decider, unless the collection merges or a home keeps it here. */
-  #requireDecider({ services: { forwarder } }: Operation, path: ContainerPath): void {
+  /**
+   * Sends the next attempt to the decider, unless the collection merges or a home keeps the transaction here.
+   * A home that it has only read does not keep a statement with a condition.
+   */
+  #requireDecider({ services, body }: Operation, path: ContainerPath): void {
+    const { forwarder } = services;
     if (forwarder?.decidesConditions(path) !== true) return;
+    const isKept = (): boolean =>
+      this.#isAtHome ||
+      this.#anchor === 'write' ||
+      (this.#anchor === 'read' && reasonIn(services, body, path) === undefined);
     if (!forwarder.isNeeded({ path, isSerial: true })) {
       if (this.#decided?.isSerial !== true) this.#decided = { path, isSerial: true };
-    } else if (!this.#isAnchored && !this.#isAtHome) {
+    } else if (!isKept()) {
       this.#advise({ decided: path, awaited: [path] });
       const name = `${path.database}.${path.container}`;
       throw new MongoError(
@@ -317,9 +337,15 @@ export class Transaction implements OpenTransaction {
     this.creations.end(false);
   }
 
-  /** Aborts the transaction after its lifetime, or else renews its locks. Call it every two seconds. */
+  /** Notes that its client's region still has the transaction. */
+  renew(nowMs: number): void {
+    this.#renewedMs = Math.max(this.#renewedMs, nowMs);
+  }
+
+  /** Aborts the transaction if it is too old or abandoned, or else renews its locks. Call it every 2 s. */
   expire(nowMs: number): void {
-    if (nowMs - this.#startedMs > TRANSACTION_LIFETIME_MS) this.abort();
+    if (nowMs - this.#startedMs > TRANSACTION_LIFETIME_MS || nowMs - this.#renewedMs > SILENCE_MS)
+      this.abort();
     else if (this.hasWritten()) this.#snapshot.renew();
   }
 

@@ -1,10 +1,16 @@
 /**
- * Write concerns, and the read concern `majority`. Each serving region counts as one member, and every write
+ * Write concerns, and the read concerns that count regions. Each serving region counts as one member, and every write
  * is journaled.
  */
 import { majorityOf, servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';
-import { type Quorum, QuorumError, type RegionQuorums, type RequestContext } from '../../../engine/index.ts';
+import {
+  type ContainerPath,
+  type Quorum,
+  QuorumError,
+  type RegionQuorums,
+  type RequestContext,
+} from '../../../engine/index.ts';
 import { CODES, type Doc, doc, isNumeric, MongoError, toNumber } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';
 
@@ -110,9 +116,26 @@ export async function onceMajorityHolds(operation: Operation, reply: Doc, genera
     if (await operation.interruption.race(quorums.hasNoFenceSince(generation, quorum()))) return reply;
     throw new MongoError('HostUnreachable', 'A takeover may have cancelled writes that the read has seen');
   } catch (error) {
-    if (!(error instanceof QuorumError)) throw error;
-    throw new MongoError('MaxTimeMSExpired', `The read concern majority is not met. ${error.message}`);
+    throw asUnmetRead(error);
   }
+}
+
+/** Before a `linearizable` read: waits until this region has the collection's writes that a majority has. */
+export async function collectMajority(operation: Operation, path: ContainerPath): Promise<void> {
+  const { account, region } = operation.services.engine;
+  const size = majorityOf(servingRegions(account).length);
+  if (size === 1) return;
+  const quorum = { places: [{ path }], size, timeoutMs: operation.remainingMs };
+  await operation.interruption
+    .race(quorumsOf(operation).collectIn(region, quorum))
+    .catch((error: unknown) => {
+      throw asUnmetRead(error);
+    });
+}
+
+function asUnmetRead(error: unknown): unknown {
+  if (!(error instanceof QuorumError)) return error;
+  return new MongoError('MaxTimeMSExpired', `The read concern majority is not met. ${error.message}`);
 }
 
 function quorumsOf({ services: { forwarder } }: Operation): RegionQuorums {

@@ -59,7 +59,7 @@ test('both sides of a cut merge by cell', async () => {
   await run('DELETE FROM cut USING TIMESTAMP 5 WHERE k = 1 AND c IN (2, 3)');
   await run('DELETE FROM cut USING TIMESTAMP 5 WHERE k = 1 AND c > 3');
   const claim = 'INSERT INTO cut (k, c) VALUES (2, 1) IF NOT EXISTS';
-  expect(await run(claim)).toEqual([[true]]);
+  await expect(run(claim)).rejects.toThrow('majority');
   await expect(run(claim, 'B')).rejects.toThrow("region 'A'");
   regions.heal();
   await regions.run(15_000);
