@@ -144,7 +144,7 @@ export class DecidedOperations {
       const reason = isHeard ? 'waits for a takeover by' : 'cannot reach';
       throw new DatabaseError(
         'ServiceUnavailable',
-        `The region '${region}' ${reason} a majority of the write regions. The request had no effect.`,
+        `The region '${region}' ${reason} a majority of the write regions. This attempt had no effect.`,
       );
     };
     return wait();
@@ -193,7 +193,7 @@ export class DecidedOperations {
       !(await isKnown) ||
       (majorities.isTakingOver && !(await majorities.awaitTakeover(endMs)))
     ) {
-      const effect = decision.hasEntry ? 'The write may still take effect' : 'The request had no effect';
+      const effect = decision.hasEntry ? 'The write may still take effect' : 'This attempt had no effect';
       throw new DatabaseError(
         'RequestTimeout',
         `A majority of the write regions has not confirmed the request in time. ${effect}.`,

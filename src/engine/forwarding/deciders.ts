@@ -120,7 +120,7 @@ export async function untilDecided<A>(
 function refusedMessage({ kind }: Decider, { code, message }: DatabaseError): string {
   if (code !== 'RegionDown' || (kind !== 'serial' && kind !== 'home')) return message;
   const role = kind === 'home' ? "is this container's home" : 'decides the requests with a condition';
-  return `${message} It ${role}. The request had no effect.`;
+  return `${message} It ${role}. This attempt had no effect.`;
 }
 
 function handoverMessage({ region, awaited }: Decider): string {

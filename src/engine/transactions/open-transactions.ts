@@ -15,7 +15,7 @@ import { OpeningSnapshot } from './opening-snapshot.ts';
 
 interface OpenTransactionsOptions {
   readonly runtime: Pick<Runtime, 'after'>;
-  readonly directory: Pick<Directory, 'state' | 'findContainer'>;
+  readonly directory: Pick<Directory, 'state' | 'findContainer' | 'onChange'>;
   readonly host: Pick<PartitionHost, 'versions' | 'parts'>;
 }
 
@@ -41,6 +41,7 @@ export class OpenTransactions {
   readonly #committing = new Set<OpenTransaction>();
   /** The commits and prepares that are running, by transaction. */
   readonly #logging = new Map<string, Promise<unknown>>();
+  readonly #stopListening: Cancel;
 
   constructor(options: OpenTransactionsOptions, reservations: Reservations) {
     this.#options = options;
@@ -48,6 +49,12 @@ export class OpenTransactions {
     this.replies = new HeldReplies(options);
     options.host.parts.onChange((commits) => {
       if (commits.length > 0) for (const snapshot of this.#opening.values()) snapshot.note(commits);
+    });
+    // A transaction from before a fence cannot commit, so its locks must not hold up other writes.
+    this.#stopListening = options.directory.onChange(() => {
+      const { generation } = options.directory.state.fencing;
+      for (const [id, entry] of this.#open)
+        if (entry.generation !== generation && !this.#logging.has(id)) this.end(id);
     });
   }
 
@@ -131,6 +138,7 @@ export class OpenTransactions {
   }
 
   stop(): void {
+    this.#stopListening();
     for (const id of this.#open.keys()) this.end(id);
   }
 }

@@ -200,6 +200,18 @@ test('a majority read does not return a write that is cancelled while it waits',
   );
 });
 
+test('a takeover frees the locks of an open transaction', async () => {
+  const { regions, run } = await open();
+  regions.watchDeciders();
+  await regions.run(3_000);
+  const add = { ...update({ _id: 'a' }, { $inc: { n: 1 } }), update: 'carts' };
+  await run('A', { ...add, lsid: { id: 'one' }, txnNumber: 1, autocommit: false, startTransaction: true });
+  regions.isolate('A');
+  const startMs = regions.runtime.elapsedMs;
+  await run('A', add);
+  expect(regions.runtime.elapsedMs - startMs).toBeLessThan(7_000);
+});
+
 test('a takeover delays no retryable local write', async () => {
   const { regions, run } = await open();
   regions.watchDeciders();
