@@ -19,7 +19,7 @@ const SECRET = 'private-value';
 const eventually = (check) => vi.waitFor(check, { timeout: 30_000, interval: 100 });
 const attribute = ({ attributes }, name) => attributes.find((one) => one.key === name)?.value.stringValue;
 
-async function start(flags: string[], variables = {}) {
+async function start(flags: string[], variables = {}, regions = 'A') {
   const requests = [];
   const collector = createServer(async (request, response) => {
     requests.push({
@@ -36,7 +36,7 @@ async function start(flags: string[], variables = {}) {
     OTEL_METRIC_EXPORT_INTERVAL: '1000',
     ...variables,
   };
-  const server = await ServerProcess.startAlone({ flags: ['--regions=A', ...flags], env });
+  const server = await ServerProcess.startAlone({ flags: [`--regions=${regions}`, ...flags], env });
   onTestFinished(async () => {
     await server.stop();
     collector.close().closeAllConnections();
@@ -122,6 +122,28 @@ test("all five APIs export spans, which continue the client's trace and hold no 
     expect(created.bucketCounts).toHaveLength(created.explicitBounds.length + 1);
   });
 }, 90_000);
+
+test('the span of a decided write names its decider', async () => {
+  const { server, container, sent } = await start([], { OTEL_EXPORTER_OTLP_PROTOCOL: 'http/json' }, 'A,B');
+  const { etag } = await container.items.create({ id: 'a', pk: 'a' });
+  await container.item('a', 'a').delete({ accessCondition: { type: 'IfMatch', condition: etag } });
+  const mongo = await MongoClient.connect(server.regions[1].apis.mongo);
+  await mongo.db('m').collection('c').insertOne({ n: 1 });
+  await mongo.db('m').collection('c').deleteOne({ n: 1 });
+  await mongo.close();
+  await eventually(() => {
+    const spans = sent('traces')
+      .flatMap(({ body }) => JSON.parse(body).resourceSpans)
+      .flatMap(({ scopeSpans }) => scopeSpans.flatMap((scope) => scope.spans))
+      .filter(({ name }) => /^(create|insert|delete) c$/.test(name));
+    expect(spans.map((span) => `${span.name}: ${attribute(span, 'orrery.decided_in')}`).sort()).toEqual([
+      'create c: undefined',
+      'delete c: A',
+      'delete c: A',
+      'insert c: undefined',
+    ]);
+  });
+});
 
 test('with --workers, the default protocol carries spans and metrics, with the given headers', async () => {
   const { container, sent } = await start(['--workers=2'], { OTEL_EXPORTER_OTLP_HEADERS: 'x-tenant=shop' });
