@@ -26,9 +26,10 @@ bootstrap:
   dcs:
     # 20 s is Patroni's lowest ttl, and most of the time that a lost primary costs.
     ttl: 20
-    loop_wait: 2
+    loop_wait: 1
     retry_timeout: 8
     # Every commit is on two of three members, and only a member that has them all is promoted.
+    # Not `quorum`: there a deposed primary can still commit through the standby that was not promoted.
     synchronous_mode: true
     synchronous_mode_strict: true
     synchronous_node_count: 1
@@ -48,6 +49,8 @@ bootstrap:
         # if the primary has written less than this since. Every member needs the disk space.
         wal_keep_size: 16GB
         wal_retrieve_retry_interval: 500ms
+        # Commits wait this long for a synchronous standby that hangs, and then for Patroni's next round.
+        wal_sender_timeout: 3s
         # With orrery.zone below, this lets Orrery warn of a synchronous standby in the primary's zone.
         # orrery.member_zones: first=zone-a,second=zone-b,third=zone-c
         # Trimming deletes rows, and vacuum makes their space reusable.

@@ -9,7 +9,7 @@ const MEMBERS = 3;
 /** The settings for majority commit and a bounded WAL. deploy/patroni.yml has the same. */
 export const PATRONI_SETTINGS = {
   ttl: 20,
-  loop_wait: 2,
+  loop_wait: 1,
   retry_timeout: 8,
   synchronous_mode: true,
   synchronous_mode_strict: true,
@@ -28,6 +28,9 @@ export const WAL_SEGMENT_MB = 2;
  * frequent, and after each, deleting trimmed rows copies their pages into the WAL.
  */
 const WAL_SIZES = { min_wal_size: '80MB', max_wal_size: '1GB' };
+
+/** Ends the stream to a hung standby, so that Patroni names the other. deploy/patroni.yml has the same. */
+export const WAL_SENDER_TIMEOUT = '3s';
 
 /** A Patroni that returned before its leader key had expired would lead again, without a failover. */
 const RESTART_MS = (PATRONI_SETTINGS.ttl + 10) * 1000;
@@ -161,7 +164,12 @@ export class LocalPostgres {
           ...PATRONI_SETTINGS,
           postgresql: {
             use_pg_rewind: true,
-            parameters: { max_connections: 500, wal_keep_size: '1GB', ...WAL_SIZES },
+            parameters: {
+              max_connections: 500,
+              wal_keep_size: '1GB',
+              wal_sender_timeout: WAL_SENDER_TIMEOUT,
+              ...WAL_SIZES,
+            },
           },
         },
         initdb: [{ encoding: 'UTF8' }, 'data-checksums', { 'wal-segsize': `${WAL_SEGMENT_MB}` }],
