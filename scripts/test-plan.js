@@ -132,6 +132,7 @@ export const PARTS = {
     'nodes, shards and ranges that come and go',
     ...clusterFiles('growth', 'membership', 'moves', 'promotion', 'registrar', 'mongo-'),
   ),
+  'cluster-log-outages': cluster('five APIs through outages of the log', ...clusterFiles('log-outages')),
   'cluster-hung-primary': cluster(
     'a primary that hangs, under two Patronis',
     ...clusterFiles('hung-primary'),

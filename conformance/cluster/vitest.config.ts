@@ -8,6 +8,7 @@ const DOCUMENTED = 'cluster/documented.test.ts';
 const LONG = [
   'cluster/growth.test.ts',
   'cluster/hung-primary.test.ts',
+  'cluster/log-outages.test.ts',
   'cluster/membership.test.ts',
   'cluster/mongo-bank.test.ts',
   'cluster/mongo-leaving.test.ts',

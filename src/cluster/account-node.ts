@@ -25,7 +25,7 @@ import {
 import { UnservedRequests } from '../engine/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import { AccountAccess } from '../region/index.ts';
-import type { Channel, NetworkListener } from '../runtime/index.ts';
+import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
 import type { AccountLink } from './account-link.ts';
 import type { AccountNodeOptions } from './account-node-options.ts';
 import { problemReporter } from './cluster-error.ts';
@@ -43,7 +43,9 @@ import { CALLS_SERVICE, type NodeHandlers, Peers, serveCalls } from './peers.ts'
 import { canRead, isOutdated, readableAccount } from './release-gate.ts';
 import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
+import { Detour } from './routing/detour.ts';
 import { NodeShards } from './routing/node-shards.ts';
+import { PendingReads } from './routing/pending-reads.ts';
 import { regionEndpoints } from './routing/region-endpoints.ts';
 import { ReturnCheck } from './routing/return-check.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
@@ -70,6 +72,9 @@ export class AccountNode {
   readonly #apiNodes: RegionApiNodes;
   readonly #held: HeldShards;
   readonly #return: ReturnCheck;
+  readonly #detour: Detour;
+  readonly #reads = new PendingReads();
+  readonly #routeLoop: Loop | undefined;
   #directory: Directory | undefined;
   /** The region to which the global Cassandra port leads, if this one takes no writes. */
   #writeRegion: string | undefined;
@@ -122,6 +127,7 @@ export class AccountNode {
         shared: this.#sharedOptions(),
         writeLease: this.#link.lease,
         transport: this.#placement,
+        extraMs: () => this.#detour.extraMs,
       }),
       stop: () => void this.#loop.stop(),
       isStopped: () => this.#loop.isStopped,
@@ -139,28 +145,24 @@ export class AccountNode {
       faults,
       shards: this.shards,
       account: () => this.account,
+      reads: this.#reads,
+      avoids: (shard) => this.#detour.avoids(shard),
     });
-    this.#return = new ReturnCheck({ region, progress: this.#placement.status });
+    const progress = this.#placement.status;
+    this.#return = new ReturnCheck({ region, progress });
+    this.#detour = new Detour({ runtime, region, members, faults, progress, account: () => this.account });
     this.#apiNodes = new RegionApiNodes({
       ...common,
       address,
       shards: this.#placement,
       account: () => this.account,
     });
-    this.router = new ClientRouter({
-      ...common,
-      network: watch?.network(network) ?? network,
-      region,
-      apiPorts: options.apiPorts,
-      unserved: this.unserved,
-      shard: () => this.#placement.front(),
-      leader: () => this.#placement.firstLeader(),
-      writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
-      runsApis: (node) => this.#apiNodes.all().includes(node),
-      isGone: () => this.account !== undefined && isGone(this.account, region),
-    });
+    this.router = this.#createRouter(watch?.network(network) ?? network);
     const report = supervision?.onProblem ?? problemReporter(logger, 'node');
     this.#loop = new Loop(runtime, RECONCILE_MS, () => this.#held.reconcile(this.directory), report);
+    // A supervised node has no successor and no lease, so its clients never wait or go elsewhere.
+    const review = async () => this.#detour.review() && this.#routeChanged();
+    this.#routeLoop = isSupervised ? undefined : new Loop(runtime, RECONCILE_MS, review, () => undefined);
   }
 
   /** The node's copy of the directory. Undefined, so that the node serves nothing, if missing or outdated. */
@@ -219,7 +221,8 @@ export class AccountNode {
   /** Whether the global name may lead to this node. */
   probeWritable(): boolean {
     const { account } = this;
-    if (account !== undefined && this.isReady && !this.writesElsewhere) return this.#return.passes(account);
+    const isWritable = this.isReady && !this.writesElsewhere && !this.#detour.isAway;
+    if (account !== undefined && isWritable) return this.#return.passes(account);
     this.#return.noteOutage();
     return false;
   }
@@ -227,7 +230,9 @@ export class AccountNode {
   /** The node keeps its write region while that one serves: another may lack its clients' writes. */
   #writerLeader(): string | undefined {
     const writers = this.account === undefined ? [] : writeRegions(this.account);
-    const leaders = writers.flatMap(({ origin }) => this.members.leaderOf(origin, 0) ?? []);
+    const leased = writers.flatMap(({ origin }) => this.members.leaseholderOf(origin, 0) ?? []);
+    const leaders =
+      leased.length > 0 ? leased : writers.flatMap(({ origin }) => this.members.leaderOf(origin, 0) ?? []);
     const leader = leaders.find(({ region }) => region === this.#writeRegion) ?? leaders[0];
     this.#writeRegion = leader?.region;
     return leader?.address;
@@ -264,6 +269,7 @@ export class AccountNode {
 
   /** Ends the node's outgoing calls. Call it after `stop`. */
   disconnect(): void {
+    void this.#routeLoop?.stop();
     this.members.stop();
     this.peers.close();
   }
@@ -271,6 +277,25 @@ export class AccountNode {
   /** Drops the channels of other nodes, for an account that ends before the process does. */
   async unlisten(): Promise<void> {
     await Promise.all(this.#listeners.map((listener) => listener.close()));
+  }
+
+  #createRouter(network: Network): ClientRouter {
+    const { runtime, region } = this.#options.shared;
+    return new ClientRouter({
+      runtime,
+      network,
+      peers: this.peers,
+      region,
+      apiPorts: this.#options.apiPorts,
+      unserved: this.unserved,
+      detour: this.#detour,
+      reads: this.#reads,
+      shard: () => this.#placement.front(),
+      leader: () => this.#placement.firstLeader(),
+      writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
+      runsApis: (node) => this.#apiNodes.all().includes(node),
+      isGone: () => this.account !== undefined && isGone(this.account, region),
+    });
   }
 
   #createMembers(saved: LoggedValue<readonly Member[]>): Members {
@@ -289,9 +314,15 @@ export class AccountNode {
   }
 
   #membersChanged(): void {
-    this.#apiNodes.noteLeaders();
+    if (this.#routeLoop !== undefined) this.#detour.review();
     for (const { term } of this.shards.values()) term?.local.region?.membersChanged();
     for (const shard of this.shards.values()) shard.noteLeaders();
+    this.#routeChanged();
+  }
+
+  #routeChanged(): void {
+    this.#apiNodes.noteLeaders();
+    this.#reads.review();
     this.#options.onRouteChange?.();
   }
 

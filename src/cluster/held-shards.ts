@@ -39,7 +39,7 @@ interface NodeParts {
   readonly members: Members;
   readonly peers: Peers;
   readonly faults: NodeFaults;
-  readonly shardOptions: () => Pick<ShardOptions, 'shared' | 'writeLease' | 'transport'>;
+  readonly shardOptions: () => Pick<ShardOptions, 'shared' | 'writeLease' | 'transport' | 'extraMs'>;
   /** Ends the calls of `reconcile`. */
   readonly stop: () => void;
   readonly isStopped: () => boolean;
@@ -157,7 +157,7 @@ export class HeldShards {
     const retired = [...shards].flatMap(([number, { log }]) => (hasShard(state, log) ? [] : number));
     if (retired.length > 0) return this.#release(retired);
     this.#retiredLogs.sweep(state, origin);
-    const hasLeader = (number: number) => this.#parts.members.leaderOf(origin, number) !== undefined;
+    const hasLeader = (number: number) => this.#parts.members.leaseholderOf(origin, number) !== undefined;
     this.#balancer.rebalance(logGroupsOf(state), state.keepers);
     this.#selection ??= new ShardSelection({ ...shared, policy: this.#balancer, shards, hasLeader });
     const { open, close, leftovers } = this.#selection.review(shardCountOf(state));
@@ -179,7 +179,7 @@ export class HeldShards {
     const { data, logHealthOf, supervision, streamPrefix = '' } = this.#options;
     const stream = streamPrefix + streamOf(origin, shardLogOf(account.state, number));
     const group = account.state.shards?.[number]?.logGroup ?? DEFAULT_LOG_GROUP;
-    const { shared, writeLease, transport } = this.#parts.shardOptions();
+    const { shared, writeLease, transport, extraMs } = this.#parts.shardOptions();
     const shard = new Shard({
       ...this.#options,
       shared: { ...shared, logHealth: logHealthOf?.(group) },
@@ -188,6 +188,7 @@ export class HeldShards {
       account,
       writeLease,
       transport,
+      extraMs,
       policy: supervision === undefined ? this.#balancer : FIXED_PLACEMENT,
       data,
       root: supervision?.root ?? `${data}/${stream}`,

@@ -10,7 +10,7 @@ import type { Origin } from '../causality/index.ts';
 import type { LoggedValue } from './logs/logged-value.ts';
 import { type Contact, Contacts, type ContactsOptions, isLive } from './membership/contacts.ts';
 import { Gossip, type GossipOptions } from './membership/gossip.ts';
-import type { Member } from './membership/member.ts';
+import type { Lead, Member } from './membership/member.ts';
 import type { ListCall, ListReply } from './membership/member-list.ts';
 
 export interface MembersOptions extends Omit<GossipOptions, 'contacts'>, Pick<ContactsOptions, 'admits'> {
@@ -24,6 +24,11 @@ export interface MembersOptions extends Omit<GossipOptions, 'contacts'>, Pick<Co
 /** The nodes that a coordinator can call. */
 export type LiveMembers = Pick<Members, 'live' | 'leaderOf'>;
 
+interface Leader {
+  readonly member: Member;
+  readonly lead: Lead;
+}
+
 const FORGET_MS = 3_600_000;
 /** A registrar asks the coordinator for its nodes this often, in case two groups of nodes have never met. */
 const DISCOVER_MS = 30_000;
@@ -33,7 +38,7 @@ export class Members {
   readonly #contacts: Contacts;
   readonly #gossip: Gossip | undefined;
   /** A cache, because every routed request looks up a leader. It is cleared when a node's record changes. */
-  #leaders: Map<string, { readonly member: Member; readonly term: number }> | undefined;
+  #leaders: Map<string, Leader> | undefined;
   /** By address. Most changes of a record leave its saved part as it is. */
   readonly #savedTexts = new Map<string, string>();
   #isSaveDue = false;
@@ -80,17 +85,32 @@ export class Members {
 
   /** The live node that reports the highest term for a shard of a region. */
   leaderOf(origin: Origin | undefined, shard: number): Member | undefined {
+    return this.#allLeaders().get(`${origin}/${shard}`)?.member;
+  }
+
+  /** The leader, unless it reports that its lease has lapsed. */
+  leaseholderOf(origin: Origin | undefined, shard: number): Member | undefined {
+    const leader = this.#allLeaders().get(`${origin}/${shard}`);
+    return leader?.lead.outage === 'lapse' ? undefined : leader?.member;
+  }
+
+  /** Whether a leader in any region waits for a planned switchover of its log's database. */
+  hasSwitchover(): boolean {
+    for (const { lead } of this.#allLeaders().values()) if (lead.outage === 'switchover') return true;
+    return false;
+  }
+
+  #allLeaders(): ReadonlyMap<string, Leader> {
     if (this.#leaders === undefined) {
       this.#leaders = new Map();
       for (const member of this.live()) {
         for (const lead of member.leads) {
           const key = `${lead.origin}/${lead.shard}`;
-          if (lead.term > (this.#leaders.get(key)?.term ?? -1))
-            this.#leaders.set(key, { member, term: lead.term });
+          if (lead.term > (this.#leaders.get(key)?.lead.term ?? -1)) this.#leaders.set(key, { member, lead });
         }
       }
     }
-    return this.#leaders.get(`${origin}/${shard}`)?.member;
+    return this.#leaders;
   }
 
   /** The live node that reports the highest term as the coordinator. */

@@ -90,7 +90,10 @@ export interface NodeCalls {
     readonly api: 'sql' | 'table';
     readonly request: HttpRequest;
     readonly hops?: number;
-  }): HttpResponse;
+  }): HttpResponse & {
+    /** The node knew of no leader, so the caller may send the request to the next one. */
+    readonly isUnserved?: true;
+  };
   /** A message between the instances of an API on two nodes of a region. */
   askApi(call: { readonly api: ApiName; readonly message: unknown }): NodeOutcome;
   /** Coordinator only: renews the write lease, and lists the live nodes and the injected faults. */

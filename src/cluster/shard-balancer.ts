@@ -6,7 +6,8 @@
  * node gives orders. Each publishes its `Holdings`, and moves towards its own part: 1. It follows the log of
  * a shard that is planned for it, until it is *warm*: able to lead without a long
  *    replay.
- * 2. The present leader resigns once the planned leader is warm.
+ * 2. The present leader resigns once the planned leader is warm, but not soon after it had to take the shard
+ *    from that node.
  * 3. A *vacant* shard, one without a leader, is claimed after a delay that is shortest for the best prepared
  *    node.
  * 4. A node deletes its store of a shard only when the planned holders are warm.
@@ -232,8 +233,10 @@ export class ShardBalancer implements ShardPolicy {
     if (this.#groups.some((group, shard) => running.has(group) && !led.has(shard))) return undefined;
     for (let number = 0; number < this.#count; number++) {
       const planned = nodes.get(this.#holders(number)[0] ?? '');
-      if (planned !== undefined && !leads(planned, number) && this.#isReadyFor(number, planned.holdings))
-        return shards.get(number)?.term && shards.get(number);
+      if (planned !== undefined && !leads(planned, number) && this.#isReadyFor(number, planned.holdings)) {
+        const shard = shards.get(number);
+        return shard?.term === undefined || shard.distrusts(planned.address) ? undefined : shard;
+      }
     }
     return undefined;
   }

@@ -40,6 +40,8 @@ export interface ShardOptions {
   readonly peers: Peers;
   readonly faults: NodeFaults;
   readonly transport: ShardTransport;
+  /** See ShardLease.extraMs. */
+  readonly extraMs: () => number;
   /** Registers a new log with the coordinator. */
   readonly bind: (identity: string) => Promise<void>;
   readonly memory: NodeMemory;

@@ -7,8 +7,9 @@
  * previous leader. `#lead` then opens the region's engine on the log and the standby's store, and serves for
  * one *leader term*: until the node resigns or the log fails.
  *
- * The leader answers only while it holds the log's *lease*, during which no other node can be leading. That
- * differs from the `writeLease`, by which the coordinator lets a single write region take writes.
+ * The log's *lease* is the time during which no other node can be leading. Without it the leader keeps its
+ * term for a while, and its engine holds back what needs the lease. That differs from the `writeLease`, by
+ * which the coordinator lets a single write region take writes.
  */
 import {
   concernsShard,
@@ -27,6 +28,7 @@ import { DatabaseError } from '../errors/index.ts';
 import { createMemoryLog } from '../log/index.ts';
 import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
+import { LeaseWatch, SWITCHOVER_MS } from './lease-watch.ts';
 import { isMisplaced } from './logs/log-groups.ts';
 import { type Leadership, lend, TermHistory } from './logs/log-home.ts';
 import { offload } from './logs/offloading.ts';
@@ -51,6 +53,17 @@ const POLL_MS = 250;
 const LED_POLL_MS = 500;
 /** After its term has ended, this node gives the others this head start, because the cause may lie here. */
 const YIELD_MS = 1_000;
+/** How long a leader waits for its log. That outlasts the promotion of a new primary. */
+const RESUME_MS = 60_000;
+/** After an outage of the log, a leader that still runs gets this long to resume its term. */
+const RESUME_GRACE_MS = 2_000;
+/** A shard that was taken from a silent leader does not go back to it for this long: it may still be sick. */
+const DISTRUST_MS = 30_000;
+const OUTAGE_NEWS = {
+  switchover: ['info', "the log's server was shut down; waiting for the next one"],
+  lapse: ['warn', 'the lease has lapsed; waiting for the log'],
+  none: ['info', 'the log is back, and the term goes on'],
+} as const;
 
 export class Shard {
   /** Tells this shard from a later one of its number. */
@@ -61,6 +74,8 @@ export class Shard {
   readonly #terms = new TermHistory();
   readonly #standby: StandbySlot;
   #term: ShardTerm | undefined;
+  #beganAtMs = 0;
+  #watch: LeaseWatch | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
   /** The last term ended in a failure. Until another node leads, this node's store still counts as warm. */
   #hasLostTerm = false;
@@ -93,6 +108,17 @@ export class Shard {
     return this.#term?.leadership.holdsLease() ? this.#term.local : undefined;
   }
 
+  /** Set while this node leads the shard, and waits for its log. */
+  get outage(): LeaseWatch['outage'] {
+    return this.#watch?.outage;
+  }
+
+  /** Whether this node has lately had to take the shard from the node at `address`. */
+  distrusts(address: string): boolean {
+    const ledMs = this.#options.shared.runtime.monotonicMs() - this.#beganAtMs;
+    return this.#term?.leadership.takenFrom === address && ledMs < DISTRUST_MS;
+  }
+
   /** Whether this node leads the shard, or could do so at once. */
   get isWarm(): boolean {
     const { home, address } = this.#options;
@@ -107,7 +133,8 @@ export class Shard {
   }
 
   get reachesLog(): boolean {
-    return !this.#loop.isStopped && this.#reachedSinceMs !== undefined && !this.#isMisplaced;
+    const isReached = this.#reachedSinceMs !== undefined && this.outage === undefined;
+    return !this.#loop.isStopped && isReached && !this.#isMisplaced;
   }
 
   /** Undefined unless this node leads the shard. */
@@ -144,7 +171,7 @@ export class Shard {
 
   #isLed(): boolean {
     const { members, origin, number } = this.#options;
-    return members.leaderOf(origin, number) !== undefined;
+    return members.leaseholderOf(origin, number) !== undefined;
   }
 
   async #campaign(): Promise<void> {
@@ -177,12 +204,14 @@ export class Shard {
   }
 
   async #poll(): Promise<Leadership | undefined> {
-    const { home, shared, policy, number, witness } = this.#options;
+    const { home, shared, policy, members, origin, number, witness } = this.#options;
     const mayClaim = (vacantMs: number) => {
       const nowMs = shared.runtime.monotonicMs();
       // After an outage of the log, the nodes' head starts begin anew.
-      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs);
-      return nowMs >= this.#yieldUntilMs && policy.mayClaim(number, Math.min(vacantMs, reachedMs));
+      const graceMs = members.leaderOf(origin, number) === undefined ? 0 : RESUME_GRACE_MS;
+      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs) - graceMs;
+      if (nowMs < this.#yieldUntilMs || reachedMs < 0) return false;
+      return policy.mayClaim(number, Math.min(vacantMs, reachedMs));
     };
     try {
       const leadership = await home.poll(mayClaim, witness);
@@ -252,7 +281,12 @@ export class Shard {
         throw error;
       });
       this.#begin({ leadership, account: shard.directory, local, shard });
+      leadership.log.resumeWithin?.(RESUME_MS);
       const failure = await ended;
+      // The last flush still outlasts a switchover.
+      leadership.log.resumeWithin?.(failure === undefined ? SWITCHOVER_MS : 0);
+      this.#watch?.stop();
+      this.#watch = undefined;
       // Report at once: the supervisor counts a region as running until its process has ended.
       this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
@@ -292,16 +326,36 @@ export class Shard {
       if (!term.local.isServing && !isBehind) term.local.admit();
     };
     this.#term = term;
+    this.#beganAtMs = shared.runtime.monotonicMs();
     if (supervision !== undefined) {
       members.announce();
       supervision.onTerm(term.local);
       return;
     }
+    this.#watch = this.#watchLease(term);
     admitIfServing();
     term.account.onChange(admitIfServing);
     if (this.#options.faults.isPaused) term.local.pause();
     members.announce();
     shared.logger.info(`${this.#name}: this node leads in term ${term.leadership.term}`);
+  }
+
+  #watchLease({ leadership, account, local }: ShardTerm): LeaseWatch {
+    const { shared, members, faults, origin, number, address } = this.#options;
+    return new LeaseWatch({
+      runtime: shared.runtime,
+      holdsLease: () => leadership.holdsLease(),
+      isSwitching: () => leadership.log.isSwitching === true,
+      isDeposed: () => members.leaderOf(origin, number)?.address !== address,
+      isOutdated: () => account.state.revision < this.#options.account.state.revision,
+      onChange: () => {
+        const [level, news] = OUTAGE_NEWS[this.outage ?? 'none'];
+        shared.logger[level](`${this.#name}: ${news}`);
+        members.announce();
+      },
+      onStall: (isStalled) => (isStalled || faults.isPaused ? local.region?.pause() : local.region?.resume()),
+      endTerm: this.#endTerm,
+    });
   }
 
   async #openAccount({ log, identity }: Leadership): Promise<DirectoryReplica> {
@@ -340,8 +394,12 @@ export class Shard {
       // A supervisor starts all shards of a region together, and names only a node's own peers.
       isServed: (other) =>
         supervision !== undefined ||
-        account.state.regions.every(({ origin }) => members.leaderOf(origin, other)),
-      holdsLease: () => leadership.holdsLease(),
+        account.state.regions.every(({ origin }) => members.leaseholderOf(origin, other)),
+      lease: {
+        isHeld: () => leadership.holdsLease(),
+        isResuming: () => leadership.log.isResuming === true,
+        extraMs: this.#options.extraMs,
+      },
       offloader: leadership.offloader,
       directory: account,
       cacheShares: shared.cacheShares ?? (() => this.#options.policy.heldCount()),

@@ -212,7 +212,7 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
 }
 
 function createSharedParts(options: EngineOptions, partitions: RegionPartitions): SharedParts {
-  const { runtime, region, directory, host, forwarder, operationTimeoutMs } = options;
+  const { runtime, directory, host } = options;
   const containers = new Containers(directory, partitions, strictContextOf(options), (number) =>
     awaitWholeParts(options, number),
   );
@@ -230,16 +230,7 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
     transactions,
     seal: new TokenSeal(directory.state.tokenSecret),
     news: new RangeBarrier({ runtime, directory, timeoutMs: options.sessionTimeoutMs }),
-    snapshots: new SnapshotServer({
-      runtime,
-      region,
-      directory,
-      containers,
-      host,
-      forwarder,
-      transactions,
-      operationTimeoutMs,
-    }),
+    snapshots: new SnapshotServer({ ...options, containers, transactions }),
     suspended: new SuspendedQueries(runtime),
     openSource: (partition, view) => host.openSource(partition, view),
   };
@@ -269,7 +260,7 @@ function ownPartitions({ directory: { state }, host }: EngineOptions) {
 /** Deadlines, counting and rate limiting for clients. The prober's operations get only deadlines. */
 function createMetering(options: EngineOptions, { news }: SharedParts, items: Items): Metering {
   const { settings, runtime, region, origin, directory, host, gate, sharedBudgets } = options;
-  const deadlines = new Deadlines(runtime, options.operationTimeoutMs);
+  const deadlines = new Deadlines(runtime, options.operationTimeoutMs, options.lease?.extraMs);
   const ranges = new MergedRanges({ directory, host, gate, strictness: strictContextOf(options) });
   const loads = new PartitionLoads(runtime.monotonicMs());
   // Only an account that may have several shards is balanced.

@@ -83,7 +83,8 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     backpressure: () => options.readyToWrite?.() ?? host.backpressure(),
     pacer: options.pacer,
   });
-  const context = { runtime, region, directory, host, containers, items, attempts, operationTimeoutMs };
+  const timing = { runtime, operationTimeoutMs, lease: options.lease };
+  const context = { ...timing, region, directory, host, containers, items, attempts };
   const scripts = new ScriptOperations({ ...context, runner, seal, openSource });
   const guard = new ConsistencyGuard({
     runtime,
@@ -93,6 +94,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     forwarder,
     rolledBack,
     commitTimeoutMs: operationTimeoutMs,
+    extraMs: options.lease?.extraMs,
   });
   const core = {
     ...coreReads(options, shared, context, forwarder),
@@ -120,7 +122,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
 
 /** What every operation on items uses. */
 interface ItemContext
-  extends Pick<EngineOptions, 'runtime' | 'region' | 'directory' | 'host' | 'operationTimeoutMs'> {
+  extends Pick<EngineOptions, 'runtime' | 'region' | 'directory' | 'host' | 'operationTimeoutMs' | 'lease'> {
   readonly containers: Containers;
   readonly items: ItemOperations;
   readonly attempts: AttemptFences;

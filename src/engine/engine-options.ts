@@ -13,6 +13,7 @@ import type { LevelGate } from './consistency/level-gate.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import type { ItemOperationsOptions } from './items/item-operations.ts';
 import type { OtherShards } from './items-interface.ts';
+import type { ShardLease } from './routing/lease-gate.ts';
 import type { RefusalLog } from './strict-refusals.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
 import type { VoteLinks } from './transactions/votes.ts';
@@ -71,6 +72,7 @@ export interface EngineOptions {
   readonly readyToWrite?: () => Promise<void> | undefined;
   /** False while the shard is paused or catching up, and so decides nothing for other regions. */
   readonly isServing?: () => boolean;
+  readonly lease?: Pick<ShardLease, 'extraMs'> | undefined;
   /** Upper bound of every operation on items, in milliseconds. */
   readonly operationTimeoutMs: number;
 }

@@ -112,6 +112,7 @@ export type { OperationCounts } from './requests/meter.ts';
 export { isOverload } from './requests/overload.ts';
 export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { growingEngine } from './routing/growing-engine.ts';
+export { LeaseGate, type ShardLease } from './routing/lease-gate.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { shardFor } from './routing/shard-router.ts';

@@ -86,6 +86,7 @@ export {
 } from './remote/log-engine.ts';
 export { loadLogEngine } from './remote/open-engine.ts';
 export type { Durability } from './remote/postgres-durability.ts';
+export type { RemoteLog } from './remote/remote-log.ts';
 export { StandbyLog } from './remote/standby-log.ts';
 export { CopiesDifferError, openMirroredLog } from './repair/mirrored-log.ts';
 export { LogSurvey } from './repair/survey.ts';

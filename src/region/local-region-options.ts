@@ -15,7 +15,7 @@ import type { RegionAddresses, RegionOptions } from './region-options.ts';
 export interface LocalRegionOptions
   extends MemoryShares,
     Pick<RegionDisk['storage'], 'logHealth' | 'offloader'>,
-    Pick<RegionOptions, 'settings' | 'leases' | 'moves' | 'sharedClockMs'>,
+    Pick<RegionOptions, 'settings' | 'lease' | 'leases' | 'moves' | 'sharedClockMs'>,
     Pick<RegionOptions, 'otherShards' | 'accountEngine' | 'shardLinks' | 'sharedBudgets'> {
   readonly media?: RegionMedia;
   /** The counter that the shards and listeners of a process share; by default the region has its own. */

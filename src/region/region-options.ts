@@ -1,7 +1,7 @@
 /** What a region's node is opened with. */
 import type { Directory } from '../account/index.ts';
 import type { Settings } from '../base/index.ts';
-import type { Engine, OtherShards, RefusalLog, SharedBudgets } from '../engine/index.ts';
+import type { Engine, OtherShards, RefusalLog, ShardLease, SharedBudgets } from '../engine/index.ts';
 import type { Log } from '../log/index.ts';
 import type { OnLoss } from '../partition/index.ts';
 import type { Network, Runtime } from '../runtime/index.ts';
@@ -48,6 +48,8 @@ export interface RegionOptions {
   readonly awaitsAdmission?: boolean;
   /** The leases of a cluster's node. `demandWrite` throws without the write lease; see also LevelsOptions. */
   readonly leases?: { demandWrite(): void; mayVouch(): boolean };
+  /** The lease of a log that another node may take over. */
+  readonly lease?: ShardLease;
   /** Reports non-fatal problems to the operator. */
   readonly warn?: (line: string) => void;
   /** Told of each write that this region sees lose. */

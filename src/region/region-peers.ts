@@ -9,6 +9,7 @@ import {
   type EngineParts,
   type Forwarder,
   type ForwardingListener,
+  LeaseGate,
   partitionsOfPart,
   serveForwarding,
 } from '../engine/index.ts';
@@ -73,15 +74,21 @@ export class RegionPeers {
     });
   }
 
-  async open({ localItems, serveForwarded }: EngineParts): Promise<void> {
-    const { network, listenAddresses } = this.#options;
+  /** Other regions' calls wait for the lease as clients do, while the region `isServing`. */
+  async open(parts: EngineParts, operationTimeoutMs: number, isServing: () => boolean): Promise<void> {
+    const { runtime, directory, network, listenAddresses, lease } = this.#options;
+    const gate = lease && new LeaseGate({ runtime, directory, lease, operationTimeoutMs });
+    const serveForwarded: EngineParts['serveForwarded'] = (question) => {
+      const serve = () => parts.serveForwarded(question);
+      return gate === undefined || !isServing() ? serve() : gate.pass('forwarded', {}, serve);
+    };
     this.replication = await this.#startReplication();
     this.arrivals?.start();
     // Listen last: forwarded reads need the leases and commit points that replication maintains.
     this.#forwardListener = await serveForwarding(
       network,
       listenAddresses.forwarding,
-      localItems,
+      gate?.around(parts.localItems) ?? parts.localItems,
       serveForwarded,
       { batching: this.#options.runtime, warn: this.#options.warn, relay: this.forwarder.relay },
     );

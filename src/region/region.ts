@@ -208,7 +208,8 @@ class RegionNode implements Region {
       for (const record of Object.values(directory.state.containers)) await this.#parts.open(record);
       await this.#host.repairs.releaseSetAside();
       if (directory.state.regions.length > 1) this.#clock.beginCheck();
-      await this.#peers.open(this.#parts);
+      const { operationTimeoutMs = OPERATION_TIMEOUT_MS } = this.#options;
+      await this.#peers.open(this.#parts, operationTimeoutMs, this.#permission.isServing);
     } catch (error) {
       await this.abandon();
       throw error;

@@ -7,6 +7,8 @@ import { type Addition, checkSet } from '../checkers/set-history.ts';
 export interface ItemClient {
   upsert(item: { id: string; value?: number }): Promise<number>;
   read(id: string): Promise<{ status: number; value?: number }>;
+  /** Whether the node has passed this client's last request on to another region. */
+  wasPassedOn?(): boolean;
 }
 
 /** Statuses that promise that a write had no effect. */
@@ -36,7 +38,7 @@ export class ClusterHistory {
     if (draw < 0.5) {
       const { status, value } = await client.read(key);
       this.statuses.add(status);
-      const isVoid = status !== 200 && status !== 404;
+      const isVoid = (status !== 200 && status !== 404) || client.wasPassedOn?.() === true;
       this.registers.push({ key, kind: 'read', region, startMs, endMs: this.#nowMs(), value, isVoid });
       return;
     }
@@ -48,7 +50,10 @@ export class ClusterHistory {
     const isVoid = REFUSALS.includes(status);
     const endMs = isDone || isVoid ? this.#nowMs() : Number.POSITIVE_INFINITY;
     if (isDone) this.acknowledged.push({ region, startMs, endMs });
-    if (id === key) this.registers.push({ key, kind: 'write', region, startMs, endMs, value, isVoid });
+    // Another region's write takes effect here when it arrives, if it wins.
+    const latestMs = isDone && client.wasPassedOn?.() ? Number.POSITIVE_INFINITY : endMs;
+    if (id === key)
+      this.registers.push({ key, kind: 'write', region, startMs, endMs: latestMs, value, isVoid });
     else this.additions.push({ element: id, isAcknowledged: isDone || isVoid ? isDone : undefined });
   }
 

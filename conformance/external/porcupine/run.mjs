@@ -5,10 +5,12 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { start } from '../../../dist/cli/library.js';
 import { cacheFolder, runStep, suiteArguments } from '../../harness/client-suite.mjs';
 import { startLocalCluster } from '../../harness/local-cluster.mjs';
+import { freeze, hangStandby, switchOver } from '../../harness/postgres-events.mjs';
 import { requireProgram } from '../../harness/requirements.mjs';
 import { playWithHomes } from './homes.mjs';
 
@@ -23,7 +25,10 @@ const DEPLOYMENTS = {
   'strong-workers': { options: { ...STRONG, workers: 2 }, scenarios: ['forced'] },
   cluster: { clusterFlags: [], scenarios: ['priorities', 'loss'] },
   'three-region-cluster': { clusterFlags: [], regions: [A, B, C], scenarios: ['home', 'decided'] },
-  'strong-cluster': { clusterFlags: ['--write=single', '--consistency=Strong'], scenarios: ['forced'] },
+  'strong-cluster': {
+    clusterFlags: ['--write=single', '--consistency=Strong'],
+    scenarios: ['forced', 'stalls'],
+  },
 };
 
 /** `post` changes the server, and `serves` waits until the global port has applied further transactions. */
@@ -70,6 +75,28 @@ const SCENARIOS = {
       // This write region stays up, and its clients still reach it.
       await post('/faults', { kind: 'isolate', region: A });
       await post('/regions/offline', { region: A });
+    },
+  },
+  stalls: {
+    title: 'at Strong, transactions stay linearizable through switchovers, frozen nodes and slow standbys',
+    async run({ serves, get, data }) {
+      const processes = () => get('/cluster');
+      const awaitStandby = async () => {
+        while (!(await processes()).some(({ synchronous }) => synchronous)) await sleep(500);
+      };
+      const endure = async (thaw) => {
+        // The leases end meanwhile, and the write that `serves` waits for begins after them.
+        await sleep(3_000).then(serves).finally(thaw);
+        await serves();
+      };
+      await endure(hangStandby(await processes()));
+      for (const { kind, region, pid } of await processes())
+        if (kind === 'node' && region === A) await endure(freeze(pid));
+      for (let count = 0; count < 2; count++) {
+        await awaitStandby();
+        await switchOver(data, await processes());
+        await serves();
+      }
     },
   },
   /** Below Strong a forced failover can lose transactions, so only their move and the report are checked. */
@@ -168,7 +195,7 @@ async function play(scenario, server, program) {
       [B, A],
     ])
       await post('/faults', { kind: 'delay', from, to, ms: 40 });
-    await SCENARIOS[scenario].run({ post, serves, regions, get: request });
+    await SCENARIOS[scenario].run({ post, serves, regions, get: request, data: server.data });
     await serves();
     load.stdin.end();
     const summary = (await lines.next()).value;

@@ -8,9 +8,11 @@ import { writersOf } from './writers.mjs';
  */
 export class FiveApiLoad {
   readonly #clients;
-  #serial = 0;
+  #serial: number;
 
-  constructor(regions) {
+  /** `serial` numbers the first id. */
+  constructor(regions, serial = 0) {
+    this.#serial = serial;
     this.#clients = regions.flatMap((region) =>
       Object.entries(writersOf(region)).map(([api, writer]) => ({
         ...{ name: `${api} in ${region.name}`, api, writer },

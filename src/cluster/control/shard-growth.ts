@@ -71,7 +71,7 @@ export class ShardGrowth implements Growth {
 
   isLed(shard: number): boolean {
     const { directory, members } = this.#options;
-    return servingRegions(directory.state).every(({ origin }) => members.leaderOf(origin, shard));
+    return servingRegions(directory.state).every(({ origin }) => members.leaseholderOf(origin, shard));
   }
 
   logGroups(): LogGroupStatus[] {
@@ -84,7 +84,7 @@ export class ShardGrowth implements Growth {
         ![DEFAULT_LOG_GROUP, ...logGroups].includes(name) || holdings?.missedGroups?.includes(name);
       const regions = directory.state.regions.map(({ name: region, origin }) => ({
         region,
-        leaderless: shards.filter((shard) => members.leaderOf(origin, shard) === undefined),
+        leaderless: shards.filter((shard) => members.leaseholderOf(origin, shard) === undefined),
         missedBy: nodes
           .filter((node) => node.region === region && misses(node))
           .map(({ address }) => address),

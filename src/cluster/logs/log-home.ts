@@ -13,6 +13,7 @@ import {
   type LogWitness,
   ObjectEngine,
   Offloader,
+  type RemoteLog,
   SealedEngine,
   StandbyLog,
   type StreamEncryption,
@@ -30,13 +31,19 @@ import type { Disk, Runtime } from '../../runtime/index.ts';
 
 /** One term as the leader of a log. Closing the log ends it. */
 export interface Leadership extends Pick<RegionMedia, 'watchSpace'> {
-  readonly log: Log & Partial<Pick<FileLog, 'retention' | 'scrub'> & Pick<StandbyLog, 'limitRecent'>>;
+  readonly log: Log &
+    Partial<
+      Pick<FileLog, 'retention' | 'scrub'> &
+        Pick<RemoteLog, 'limitRecent' | 'resumeWithin' | 'isResuming' | 'isSwitching'>
+    >;
   readonly blobs: BlobStore | undefined;
   /** With `--objects`. */
   readonly offloader?: Offloader | undefined;
   readonly term: number;
   /** Differs between two logs of the same name. */
   readonly identity: string;
+  /** See LogCandidate.takenFrom. */
+  readonly takenFrom?: string | undefined;
   holdsLease(): boolean;
 }
 
@@ -98,7 +105,8 @@ export function remoteHome(options: {
       const offloader = stored instanceof ObjectEngine ? new Offloader(stored, log) : undefined;
       const storedBlobs = offloader?.blobs ?? stored.blobs?.(claim);
       const blobs = storedBlobs && (sealed?.sealBlobs(storedBlobs) ?? storedBlobs);
-      return { log, term, identity, blobs, offloader, holdsLease: () => log.holdsLease() };
+      const { takenFrom } = candidate;
+      return { log, term, identity, blobs, offloader, takenFrom, holdsLease: () => log.holdsLease() };
     },
     leader: () => candidate.leader,
     follow: () => new StandbyLog(engine),

@@ -26,13 +26,22 @@ export interface Member {
   };
   /** The cluster version of the node's release; read it through `clusterVersionOf`. */
   readonly features?: readonly string[];
-  readonly leads: readonly { readonly origin: Origin; readonly shard: number; readonly term: number }[];
+  readonly leads: readonly Lead[];
   /** The node keeps its region's list of nodes, or could. Absent while it stops. */
   readonly registrar?: 'acting' | 'ready' | undefined;
   /** Its term as the coordinator. Only in the default account. */
   readonly coordinates?: number | undefined;
   /** Orders the records of one run (`life`) of the node, because they reach other nodes by several paths. */
   readonly stamp?: { readonly life: string; readonly serial: number } | undefined;
+}
+
+/** A shard that a node leads. */
+export interface Lead {
+  readonly origin: Origin;
+  readonly shard: number;
+  readonly term: number;
+  /** Set while the node waits for its log; see lease-watch.ts. */
+  readonly outage?: 'switchover' | 'lapse';
 }
 
 /** The shards that a node stores. */

@@ -15,8 +15,8 @@ export function ownRecord(
 ): Member {
   const { address, apiPorts, endpoints, logGroups, zone } = options;
   const { region } = options.shared;
-  const leads = [...shards].flatMap(([shard, { term }]) =>
-    term === undefined ? [] : [{ origin, shard, term: term.leadership.term }],
+  const leads = [...shards].flatMap(([shard, { term, outage }]) =>
+    term === undefined ? [] : [{ origin, shard, term: term.leadership.term, ...(outage && { outage }) }],
   );
   const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
   return {

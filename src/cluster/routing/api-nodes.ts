@@ -57,5 +57,5 @@ export class RegionApiNodes implements ApiNodes {
   }
 
   readonly serve: NodeHandlers['askApi'] = ({ api, message }) =>
-    this.#options.shards.front()?.leased?.apis?.answerNode(api, message) ?? 'unreached';
+    this.#options.shards.front()?.term?.local.apis?.answerNode(api, message) ?? 'unreached';
 }

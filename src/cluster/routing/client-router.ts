@@ -3,8 +3,9 @@
  * node passes its clients on to one that does: an HTTP request (NoSQL, Table) as a call, and a connection
  * (MongoDB, Cassandra, Gremlin) through a byte *tunnel*.
  *
- * If no node serves the region, a request gets 503, which clients retry. A write that may have been applied
- * when its leader was lost gets a timeout instead.
+ * While the region changes its leader, requests and new connections wait for the next one. While the node is
+ * *away* (see detour.ts), they go to another write region. Failing both, a request gets 503, which clients
+ * retry. A write that may have been applied when its leader was lost gets a timeout, and is not sent again.
  */
 import { regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
@@ -12,7 +13,7 @@ import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } fr
 import { type ApiPorts, type ApiTarget, endStale, staysOpen } from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { UNAVAILABLE } from '../../region/index.ts';
+import { type LocalRegion, type RegionApis, UNAVAILABLE } from '../../region/index.ts';
 import {
   type Channel,
   type Connection,
@@ -23,10 +24,17 @@ import {
   type Network,
   NoResponseError,
   type Runtime,
+  sleep,
+  UnsendableError,
+  waitUntil,
 } from '../../runtime/index.ts';
+import { ClusterError } from '../cluster-error.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
+import { type Detour, VACANCY_MS } from './detour.ts';
+import type { PendingReads } from './pending-reads.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
+import { waitingConnection } from './waiting-connection.ts';
 
 export interface ClientRouterOptions {
   readonly runtime: Runtime;
@@ -35,6 +43,8 @@ export interface ClientRouterOptions {
   readonly region: string;
   readonly apiPorts: ApiPorts;
   readonly unserved: UnservedRequests;
+  readonly detour: Detour;
+  readonly reads: PendingReads;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -47,11 +57,20 @@ export interface ClientRouterOptions {
 }
 
 type HttpApiName = 'sql' | 'table';
+type Relayed = Parameters<NodeHandlers['request']>[0];
+type Attempt = HttpResponse | undefined | Promise<HttpResponse | undefined>;
+
+interface Target {
+  /** This node's APIs, or another node's address. Undefined while connections wait for a leader. */
+  to: RegionApis | string | undefined;
+  readonly apis: ApiTarget;
+}
 
 /** Only a backstop: the leader has its own deadlines, and a ping notices one that hangs. */
 export const RELAY_TIMEOUT_MS = 660_000;
 /** A node that has just handed over its last shard passes a request on once more. */
 const HOPS_MAX = 2;
+const RETRY_MS = 50;
 /** In a tunnel, stands for a port that is not the region's own: each node may have other numbers. */
 const GLOBAL_PORT = 0;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
@@ -60,9 +79,8 @@ export class ClientRouter {
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
-  #target: { readonly to: unknown; readonly apis: ApiTarget } | undefined;
-  /** For each target that passes its connections on, the node that gets them. */
-  readonly #tunnelled = new WeakMap<ApiTarget, string>();
+  #target: Target | undefined;
+  readonly #targets = new WeakMap<ApiTarget, Target>();
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
 
   constructor(options: ClientRouterOptions) {
@@ -85,20 +103,40 @@ export class ClientRouter {
    * Tunnelled connections stay as long as their node serves them, even if this node gets a shard.
    */
   readonly apis = (): ApiTarget | undefined => {
-    const { shard, leader } = this.#options;
-    const to = shard()?.leased?.apis ?? leader();
-    if (to === undefined) return undefined;
-    if (this.#target?.to !== to) {
-      const accept: ApiTarget['accept'] = (api, client) =>
-        typeof to === 'string' ? this.#tunnel(to, api, client) : to.accept(api, client);
-      this.#target = {
-        to,
-        apis: { accept, handle: (_api, request) => this.#route('table', request), keeps: this.#keeps },
-      };
-      if (typeof to === 'string') this.#tunnelled.set(this.#target.apis, to);
+    const { shard, leader, detour } = this.#options;
+    const to = detour.isAway ? detour.spare : (shard()?.term?.local.apis ?? leader());
+    if (to === undefined && (detour.isAway || !detour.expectsLeader)) {
+      this.#target = undefined;
+      return undefined;
     }
+    // The connections that have waited for a leader go on with the one that comes.
+    if (this.#target === undefined || (this.#target.to !== undefined && this.#target.to !== to))
+      this.#target = this.#createTarget();
+    this.#target.to = to;
     return this.#target.apis;
   };
+
+  #createTarget(): Target {
+    const { runtime, unserved } = this.#options;
+    const accept: ApiTarget['accept'] = (api, client) => {
+      const { to } = target;
+      if (to !== undefined)
+        return typeof to === 'string' ? this.#tunnel(to, api, client) : to.accept(api, client);
+      const isDecided = () => this.apis() !== target.apis || target.to !== undefined;
+      const accepting = waitUntil(runtime, isDecided, { pollMs: RETRY_MS, timeoutMs: VACANCY_MS }).then(
+        () => {
+          if (target.to !== undefined) return (waiting: Connection) => accept(api, waiting);
+          unserved.count('connection');
+          return undefined;
+        },
+      );
+      return waitingConnection(client, accepting);
+    };
+    const handle: ApiTarget['handle'] = (_api, request) => this.#route('table', request);
+    const target: Target = { to: undefined, apis: { accept, handle, keeps: this.#keeps } };
+    this.#targets.set(target.apis, target);
+    return target;
+  }
 
   /** For the global Cassandra port. It leads to a write region, and while that is down serves reads here. */
   readonly globalApis = (): ApiTarget | undefined => {
@@ -112,13 +150,16 @@ export class ClientRouter {
   };
 
   readonly #keeps = (earlier: ApiTarget): boolean => {
-    const address = this.#tunnelled.get(earlier);
-    return address !== undefined && this.#options.runsApis(address);
+    const { runsApis, detour } = this.#options;
+    const to = this.#targets.get(earlier)?.to;
+    return typeof to === 'string' && !detour.isAway && runsApis(to);
   };
 
   /** A request that another node passes on. */
   readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops = HOPS_MAX }) => {
-    const { onSent, ...response } = await this.#route(api, request, hops);
+    const answer = await this.#attempt(api, request, hops);
+    if (answer === undefined) return { ...(await this.#unavailable[api](request)), isUnserved: true };
+    const { onSent, ...response } = answer;
     // The response is serialized before any other event runs, so it counts as sent by then.
     if (onSent !== undefined) this.#options.runtime.soon(onSent);
     return response;
@@ -130,32 +171,80 @@ export class ClientRouter {
     serveTunnel(runtime, channel, (api, client) => {
       // An API recognises its regional endpoint by the port.
       const port = client.port === GLOBAL_PORT ? GLOBAL_PORT : (apiPorts[api] ?? client.port);
-      const handler = shard()?.leased?.apis?.accept(api, { ...client, port });
+      const handler = shard()?.term?.local.apis?.accept(api, { ...client, port });
       if (handler === undefined) {
         this.#options.unserved.count('connection');
         return undefined;
       }
       return {
         onData: (data, isText) =>
-          shard()?.leased || staysOpen(handler) ? handler.onData(data, isText) : client.close(),
+          shard()?.term || staysOpen(handler) ? handler.onData(data, isText) : client.close(),
         onStale: () => endStale(client, handler),
         onClose: () => handler.onClose(),
       };
     });
   };
 
-  #route(api: HttpApiName, request: HttpRequest, hops = 0): HttpResponse | Promise<HttpResponse> {
-    const { peers, shard, leader } = this.#options;
-    const address = shard()?.leased === undefined && hops < HOPS_MAX ? leader() : undefined;
-    if (address === undefined) return this.#serve(api, request);
-    return peers
-      .call(address, 'request', { api, request, hops: hops + 1 }, RELAY_TIMEOUT_MS)
-      .catch((error) => {
+  #route(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
+    const answer = this.#attempt(api, request, 0);
+    return answer === undefined || answer instanceof Promise ? this.#persist(api, request, answer) : answer;
+  }
+
+  /** Undefined if the request has had no effect, and another leader may serve it. */
+  #attempt(api: HttpApiName, request: HttpRequest, hops: number): Attempt {
+    const { shard, leader, detour, runsApis } = this.#options;
+    // Only the client's own node leaves the region, so that no request goes back and forth.
+    if (hops === 0 && detour.isAway) return this.#relayToSpare(api, request);
+    const front = shard();
+    if (front?.term !== undefined) return this.#serve(api, request, front, front.term.local);
+    const address = hops < HOPS_MAX ? leader() : undefined;
+    if (address === undefined) return undefined;
+    return this.#relay(address, { api, request, hops: hops + 1 }, () => !runsApis(address));
+  }
+
+  /** Repeats a request that has had no effect, while a leader is expected or another region can serve. */
+  async #persist(api: HttpApiName, request: HttpRequest, first: Attempt): Promise<HttpResponse> {
+    const { runtime, detour } = this.#options;
+    const endMs = runtime.monotonicMs() + VACANCY_MS;
+    let response = await first;
+    while (
+      response === undefined &&
+      detour.expectsLeader &&
+      !detour.isAway &&
+      runtime.monotonicMs() < endMs
+    ) {
+      await sleep(runtime, RETRY_MS);
+      response = await this.#attempt(api, request, 0);
+    }
+    if (response === undefined || response.status === 503)
+      response = (await this.#relayToSpare(api, request)) ?? response;
+    if (response !== undefined) return response;
+    this.#countUnserved(api, request);
+    return this.#unavailable[api](request);
+  }
+
+  /** The other region serves the request as one of its own clients, so its decider stays the same. */
+  #relayToSpare(api: HttpApiName, request: HttpRequest): Attempt {
+    const { detour } = this.#options;
+    const address = detour.spare;
+    if (address === undefined) return undefined;
+    return this.#relay(address, { api, request, hops: 1 }, () => detour.spare !== address);
+  }
+
+  #relay(address: string, call: Relayed, isMisdirected: () => boolean): Promise<HttpResponse | undefined> {
+    const { peers, reads } = this.#options;
+    const { api, request } = call;
+    const answer = peers.call(address, 'request', call, RELAY_TIMEOUT_MS).then(
+      (response) => (response.isUnserved ? undefined : response),
+      (error: unknown) => {
+        const isUnknown = error instanceof NoResponseError && !isRead(api, request);
+        const isRefused = error instanceof ClusterError || error instanceof UnsendableError;
+        if (!isUnknown && !isRefused) return undefined;
         this.#countUnserved(api, request);
-        return error instanceof NoResponseError
-          ? this.#interrupted(api, request)
-          : this.#unavailable[api](request);
-      });
+        return (isUnknown ? this.#timedOut : this.#unavailable)[api](request);
+      },
+    );
+    return isRead(api, request) ? reads.watch(answer, isMisdirected) : answer;
   }
 
   #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {
@@ -180,24 +269,18 @@ export class ClientRouter {
     else if (!isGone()) unserved.count(sqlRequestKind(request));
   }
 
-  #serve(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    const shard = this.#options.shard();
-    const local = shard?.leased;
-    if (shard === undefined || local === undefined || (api === 'table' && local.apis === undefined)) {
-      this.#countUnserved(api, request);
-      return this.#unavailable[api](request);
-    }
+  #serve(api: HttpApiName, request: HttpRequest, shard: Shard, local: LocalRegion): Attempt {
     const { region } = local;
-    const answer = api === 'sql' ? local.handle(request) : (local.apis?.handle(api, request) ?? UNAVAILABLE);
+    const answer = api === 'sql' ? local.handle(request) : local.apis?.handle(api, request);
     if (!(answer instanceof Promise)) return answer;
-    return answer.then((response) =>
-      response.status >= 500 && shard.leased?.region !== region ? this.#interrupted(api, request) : response,
-    );
+    return answer.then((response) => {
+      if (response.status < 500 || shard.term?.local.region === region) return response;
+      // Clients repeat a request after 503, so a write that may have been applied must not get one.
+      return isRead(api, request) ? undefined : this.#timedOut[api](request);
+    });
   }
+}
 
-  /** Clients repeat a request after 503, so a write that may have been applied must not get one. */
-  #interrupted(api: HttpApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    const isRead = request.method === 'GET' || (api === 'sql' && isReadOnly(request));
-    return (isRead ? this.#unavailable : this.#timedOut)[api](request);
-  }
+function isRead(api: HttpApiName, request: HttpRequest): boolean {
+  return request.method === 'GET' || (api === 'sql' && isReadOnly(request));
 }

@@ -1,5 +1,10 @@
 import { type AccountState, findRegion, shardCountOf } from '../../account/index.ts';
-import type { ShardCall, ShardOutcome, ShardTransport } from '../../engine/index.ts';
+import {
+  isReadOperation,
+  type ShardCall,
+  type ShardOutcome,
+  type ShardTransport,
+} from '../../engine/index.ts';
 import type { Progress } from '../../region/index.ts';
 import { NoResponseError } from '../../runtime/index.ts';
 import type { Members } from '../members.ts';
@@ -7,6 +12,7 @@ import type { NodeFaults } from '../node-faults.ts';
 import type { Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
+import type { PendingReads } from './pending-reads.ts';
 
 export interface NodeShardsOptions {
   readonly region: string;
@@ -16,6 +22,9 @@ export interface NodeShardsOptions {
   readonly faults: NodeFaults;
   readonly shards: ReadonlyMap<number, Shard>;
   readonly account: () => AccountState | undefined;
+  readonly reads: PendingReads;
+  /** See Detour.avoids. */
+  readonly avoids: (shard: number) => boolean;
 }
 
 /** Routes calls to the leaders of a region's shards, as this node knows them. */
@@ -35,9 +44,12 @@ export class NodeShards implements ShardTransport {
     if (this.isLocal(region, call.shard)) return this.serve(call);
     const leader = this.#leaderOf(region, call.shard);
     if (leader === undefined || this.#options.faults.isCutFrom(region)) return 'unreached';
-    return this.#options.peers
+    const answer = this.#options.peers
       .call(leader, 'operate', call, RELAY_TIMEOUT_MS)
-      .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+      .catch((error): ShardOutcome => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+    if (!isReadOperation(call.name)) return answer;
+    const isReplaced = () => (this.#leaderOf(region, call.shard) ?? leader) !== leader;
+    return (await this.#options.reads.watch(answer, isReplaced)) ?? 'unknown';
   }
 
   readonly serve = async (call: ShardCall): Promise<ShardOutcome> =>
@@ -54,7 +66,7 @@ export class NodeShards implements ShardTransport {
   front(): Shard | undefined {
     const { shards } = this.#options;
     if (this.#count === 1) return shards.get(0);
-    const isFit = (number: number) => shards.get(number)?.leased !== undefined && this.#isOnline(number);
+    const isFit = (number: number) => shards.get(number)?.term !== undefined && this.#isOnline(number);
     if (!isFit(this.#front)) this.#front = [...shards.keys()].find(isFit) ?? -1;
     return shards.get(this.#front);
   }
@@ -85,8 +97,8 @@ export class NodeShards implements ShardTransport {
   }
 
   #isOnline(shard: number): boolean {
-    const { account, region } = this.#options;
-    return account()?.shards?.[shard]?.phases[this.#originOf(region) ?? 0] === undefined;
+    const { account, region, avoids } = this.#options;
+    return !avoids(shard) && account()?.shards?.[shard]?.phases[this.#originOf(region) ?? 0] === undefined;
   }
 
   #leaderOf(region: string, shard: number): string | undefined {

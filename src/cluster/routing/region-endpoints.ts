@@ -31,7 +31,7 @@ export function regionEndpoints(
     isRegionDown(region) {
       if (faults.isStopped(region)) return true;
       const state = account();
-      if (members.leaderOf(state && findRegion(state, region)?.origin, 0) !== undefined) {
+      if (members.leaseholderOf(state && findRegion(state, region)?.origin, 0) !== undefined) {
         leaderlessSinceMs.delete(region);
         return false;
       }

@@ -11,8 +11,10 @@ import {
   type ContainerUsage,
   createRoutedEngine,
   growingEngine,
+  LeaseGate,
   type PartitionLoad,
   type ShardCall,
+  type ShardLease,
   type ShardOutcome,
   ShardServer,
   type ShardTransport,
@@ -36,8 +38,7 @@ export interface ShardRegionOptions extends LocalRegionOptions, Pick<MoveLinks, 
   /** Whether an account with one shard may gain more while the region is open. */
   readonly mayGrow?: boolean;
   readonly transport: ShardTransport;
-  /** Whether no other process can be leading the shard. */
-  readonly holdsLease: () => boolean;
+  readonly lease: ShardLease;
 }
 
 /**
@@ -55,12 +56,13 @@ export class ShardRegion {
     const sharedBudgets = sharedBudgetsOf(options);
     const route: LocalRegionOptions['route'] = (region, onFault) => {
       const { runtime, engine } = region;
-      const isServing = () => this.local.region === region && this.local.isServing && options.holdsLease();
+      const isServing = () => this.local.region === region && this.local.isServing;
+      const gate = new LeaseGate({ ...options, runtime, directory });
       const copy = (_path: unknown, partition: number, request: CopyRequest) =>
         region.storage?.serveCopy(partition, request);
       const shares = (_path: unknown, request: ShareRequest) => sharedBudgets.serve(request);
       const parts = (_path: unknown, question: PartsQuestion) =>
-        this.local.region === region && options.holdsLease() ? region.answerParts(question) : undefined;
+        this.local.region === region && gate.isLeased ? region.answerParts(question) : undefined;
       const loads = () => region.takeLoads();
       this.#server = new ShardServer({
         copy,
@@ -71,10 +73,11 @@ export class ShardRegion {
         directory,
         engine,
         isServing,
+        gate,
         onFault,
       });
       const routed = createRoutedEngine({ ...options, runtime });
-      return directory.state.shard === undefined ? growingEngine(engine, routed) : routed;
+      return directory.state.shard === undefined ? growingEngine(engine, routed, gate) : routed;
     };
     this.directory = directory;
     this.local = new LocalRegion(

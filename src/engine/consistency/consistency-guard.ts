@@ -42,11 +42,14 @@ export interface ConsistencyGuardOptions {
   readonly runtime: Runtime;
   /** How long an answer waits for other regions, in milliseconds. */
   readonly commitTimeoutMs: number;
+  /** See ShardLease.extraMs. */
+  readonly extraMs?: (() => number) | undefined;
 }
 
 /** A Strong or BoundedStaleness read is charged as a read of two replicas. */
 const QUORUM_READ_FACTOR = 2;
 const LEASE_POLL_MS = 20;
+const SWITCHOVER_POLL_MS = 100;
 
 /** Errors that reveal nothing of the stored data. All other errors wait for the commit, as results do. */
 const TELLING_NOTHING: readonly ErrorCode[] = [
@@ -114,7 +117,7 @@ export class ConsistencyGuard {
    * Forwards a read for which this region lacks the lease. The write region comes first, and needs no lease.
    */
   async #askOthers<A extends ItemResult | FeedResult>(call: ForwardedCall): Promise<A> {
-    const { runtime, forwarder, directory, region } = this.#options;
+    const { runtime, forwarder, directory, region, extraMs } = this.#options;
     const others = servingRegions(directory.state).filter(({ name }) => name !== region);
     // A snapshot stays in the region that opens it. Two regions would open two different ones.
     if (call.kind === 'beginTransaction')
@@ -125,7 +128,12 @@ export class ConsistencyGuard {
           () =>
             forwarder.call(name, call) as Promise<A>,
       );
-      const answer = await hedgedRequest(runtime, asks, UNANSWERED);
+      let answer = await hedgedRequest(runtime, asks, UNANSWERED);
+      // During a switchover of its log, the write region neither grants leases nor answers.
+      while (answer === undefined && extraMs?.()) {
+        await sleep(runtime, SWITCHOVER_POLL_MS);
+        answer = await hedgedRequest(runtime, asks, UNANSWERED);
+      }
       if (answer !== undefined) return answer;
     }
     throw new DatabaseError(
@@ -256,10 +264,14 @@ export class ConsistencyGuard {
   }
 
   async #waitAtMost(wait: CommitWait, effect: string): Promise<void> {
-    const { runtime, commitTimeoutMs } = this.#options;
+    const { runtime, commitTimeoutMs, extraMs } = this.#options;
     let cancelTimer: () => void = () => undefined;
     const tooLate = new Promise<'too late'>((resolve) => {
-      cancelTimer = runtime.after(commitTimeoutMs, () => resolve('too late'));
+      const giveUp = () => resolve('too late');
+      cancelTimer = runtime.after(commitTimeoutMs, () => {
+        if (extraMs?.()) cancelTimer = runtime.after(extraMs(), giveUp);
+        else giveUp();
+      });
     });
     const outcome = await Promise.race([wait.promise, tooLate]);
     cancelTimer();

@@ -178,9 +178,9 @@ export class DecidedOperations {
 
   /** With `restsOnEntry`, the reply rests only on the operation's entries and on what precedes them. */
   async #confirm(awaiting: Awaiting, ranges: readonly Range[], restsOnEntry: boolean): Promise<void> {
-    const { region, origin, directory, runtime } = this.#options;
+    const { region, origin, directory, runtime, lease } = this.#options;
     const { decision, generation, timeoutMs = Infinity } = awaiting;
-    const endMs = Math.min(awaiting.endMs, runtime.monotonicMs() + timeoutMs);
+    const endMs = Math.min(awaiting.endMs + (lease?.extraMs() ?? 0), runtime.monotonicMs() + timeoutMs);
     const majorities = this.#majorities;
     const goals = ranges.flatMap((range) => this.#goalsOf(range, restsOnEntry));
     // Without an entry, nothing has checked that no planned move came before the operation read.

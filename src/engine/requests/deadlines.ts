@@ -1,6 +1,8 @@
 import { DatabaseError } from '../../errors/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
+const POSTPONED_POLL_MS = 100;
+
 /** The deadline of one running operation. */
 export interface Deadline {
   /** Cancels the deadline when the operation ends. Returns false if it has already expired. */
@@ -36,19 +38,22 @@ class Pending implements Deadline {
 export class Deadlines {
   readonly #runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
   readonly #lengthMs: number;
+  readonly #extraMs: () => number;
   #first: Pending | undefined;
   #last: Pending | undefined;
   #cancelTimer: Cancel | undefined;
   /** When the timer fires; meaningless while there is no timer. */
   #timerAtMs = 0;
 
-  constructor(runtime: Pick<Runtime, 'after' | 'monotonicMs'>, lengthMs: number) {
+  /** `extraMs` postpones all deadlines for as long as it returns more than 0. */
+  constructor(runtime: Pick<Runtime, 'after' | 'monotonicMs'>, lengthMs: number, extraMs = () => 0) {
+    this.#extraMs = extraMs;
     this.#runtime = runtime;
     this.#lengthMs = lengthMs;
   }
 
   get lengthMs(): number {
-    return this.#lengthMs;
+    return this.#lengthMs + this.#extraMs();
   }
 
   /** Calls `onLate` unless `end` is called within `lengthMs` of `startMs`, on the monotonic clock. */
@@ -91,11 +96,13 @@ export class Deadlines {
   #expire(): void {
     this.#cancelTimer = undefined;
     const nowMs = this.#runtime.monotonicMs();
-    for (let first = this.#first; first !== undefined && first.atMs <= nowMs; first = this.#first) {
+    const dueMs = nowMs - this.#extraMs();
+    for (let first = this.#first; first !== undefined && first.atMs <= dueMs; first = this.#first) {
       this.remove(first);
       first.onLate();
     }
-    if (this.#first !== undefined) this.#ringAt(this.#first.atMs);
+    if (this.#first === undefined) return;
+    this.#ringAt(this.#first.atMs > nowMs ? this.#first.atMs : nowMs + POSTPONED_POLL_MS);
   }
 
   /** Drops all deadlines without calling their `onLate`. */

@@ -5,7 +5,8 @@
  */
 
 import { WORK_PER_UNIT, WorkBudget } from '../../base/index.ts';
-import type { CooperativeScheduler, Runtime } from '../../runtime/index.ts';
+import type { CooperativeScheduler } from '../../runtime/index.ts';
+import type { EngineOptions } from '../engine-options.ts';
 import { readTooLate } from './deadlines.ts';
 
 /** A scan that finds little returns what it has, and a continuation, after this share of its time. */
@@ -31,14 +32,15 @@ export interface Pace {
 
 /** Starts a page's time budget now. */
 export function beginPace(
-  { runtime, operationTimeoutMs }: { readonly runtime: Runtime; readonly operationTimeoutMs: number },
+  { runtime, operationTimeoutMs, lease }: Pick<EngineOptions, 'runtime' | 'operationTimeoutMs' | 'lease'>,
   scheduler: CooperativeScheduler,
 ): Pace {
   const startMs = runtime.monotonicMs();
   const endMs = startMs + operationTimeoutMs;
   let fromMs = startMs;
   const budget = new WorkBudget(scheduler);
-  const hasUsed = (share: number) => runtime.monotonicMs() > fromMs + share * (endMs - fromMs);
+  const hasUsed = (share: number) =>
+    runtime.monotonicMs() - (lease?.extraMs() ?? 0) > fromMs + share * (endMs - fromMs);
   return {
     startMs: () => startMs,
     hasUsed,

@@ -1,26 +1,32 @@
 import type { Engine } from '../engine.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
+import type { LeaseGate } from './lease-gate.ts';
 import { isRedirect } from './redirect.ts';
 
 type Method = (...all: unknown[]) => unknown;
 
 /**
  * The engine of an account's only shard, for APIs that outlive the account's growth. It calls `own` directly
- * until the account has several shards, and `routed` from then on.
+ * until the account has several shards, and `routed` from then on. A direct call that depends on items
+ * passes the `gate`, which a routed one meets in its shard.
  */
-export function growingEngine(own: Engine, routed: Engine): Engine {
+export function growingEngine(own: Engine, routed: Engine, gate: LeaseGate): Engine {
   const isWhole = (): boolean => routed.account.shards === undefined;
-  const either = <Part extends 'resources' | 'scripts' | 'conflicts'>(part: Part): Engine[Part] => {
+  const either = <Part extends 'resources' | 'scripts' | 'conflicts'>(
+    part: Part,
+    isGated: (name: string) => boolean,
+  ): Engine[Part] => {
     const methods = methodsOf(own[part]).map((name) => {
       const call: Method = (...all) => {
         const target = (isWhole() ? own : routed)[part];
         return Reflect.apply(Reflect.get(target, name) as Method, target, all);
       };
-      return [name, call];
+      const gated: Method = (...all) => (isWhole() ? gate.pass(name, {}, () => call(...all)) : call(...all));
+      return [name, isGated(name) ? gated : call];
     });
     return Object.fromEntries(methods);
   };
-  const items = defineItems((name): Operation => {
+  const chosen = defineItems((name): Operation => {
     const [direct, byRoute] = [operationOf(own.items, name), operationOf(routed.items, name)];
     if (!OPERATIONS[name].isLongRunning)
       return (request, argument) => (isWhole() ? direct : byRoute)(request, argument);
@@ -32,6 +38,11 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
           )
         : byRoute(request, argument);
   });
+  const items = defineItems((name): Operation => {
+    const run = operationOf(chosen, name);
+    return (request, argument) =>
+      isWhole() ? gate.pass(name, request, (dated) => run(dated, argument)) : run(request, argument);
+  });
   return {
     get account() {
       return routed.account;
@@ -40,9 +51,9 @@ export function growingEngine(own: Engine, routed: Engine): Engine {
     items,
     access: routed.access,
     forwarding: routed.forwarding,
-    resources: either('resources'),
-    scripts: either('scripts'),
-    conflicts: either('conflicts'),
+    resources: either('resources', (name) => name === 'usage'),
+    scripts: either('scripts', (name) => name === 'execute'),
+    conflicts: either('conflicts', () => true),
     pay: (request, units) => (isWhole() ? own : routed).pay(request, units),
   };
 }

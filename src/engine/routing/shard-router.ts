@@ -33,6 +33,7 @@ import { Deadlines } from '../requests/deadlines.ts';
 import { overloaded } from '../requests/overload.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { ContendedItems } from './contended-items.ts';
+import type { ShardLease } from './lease-gate.ts';
 import { OptimisticTransaction } from './optimistic-transaction.ts';
 import { redirectionOf } from './redirect.ts';
 import type {
@@ -53,6 +54,7 @@ export interface ShardRouterOptions {
   readonly directory: Directory;
   readonly transport: ShardTransport;
   readonly operationTimeoutMs: number;
+  readonly lease?: Pick<ShardLease, 'extraMs'>;
   /** Counts the operations that no shard answered. */
   readonly unserved?: UnservedRequests | undefined;
 }
@@ -92,7 +94,11 @@ export class ShardRouter {
   constructor(options: ShardRouterOptions) {
     this.#options = options;
     this.scheduler = new CooperativeScheduler(options.runtime);
-    this.#deadlines = new Deadlines(options.runtime, options.operationTimeoutMs + GRACE_MS);
+    this.#deadlines = new Deadlines(
+      options.runtime,
+      options.operationTimeoutMs + GRACE_MS,
+      options.lease?.extraMs,
+    );
   }
 
   /**
@@ -169,7 +175,7 @@ export class ShardRouter {
     const { isForwardable = false } = request;
     if (region !== here && !isReadOperation(name))
       demandWriteRole(directory.state, deciderOf(directory.state, { region: here, isForwardable }).region);
-    const elapsedMs = runtime.monotonicMs() - startMs;
+    const elapsedMs = this.#elapsedMs(startMs);
     const call = { shard, name, request, rest, elapsedMs, revision: directory.state.revision };
     const outcome = await new Promise<ShardOutcome>((resolve) => {
       const onLate = (): void => {
@@ -228,8 +234,13 @@ export class ShardRouter {
   }
 
   #isLate(startMs: number): boolean {
-    const { runtime, operationTimeoutMs } = this.#options;
-    return runtime.monotonicMs() - startMs >= operationTimeoutMs * RETRY_SHARE;
+    return this.#elapsedMs(startMs) >= this.#options.operationTimeoutMs * RETRY_SHARE;
+  }
+
+  /** How much of its timeout a request has used. */
+  #elapsedMs(startMs: number): number {
+    const { runtime, lease } = this.#options;
+    return Math.max(0, runtime.monotonicMs() - startMs - (lease?.extraMs() ?? 0));
   }
 }
 

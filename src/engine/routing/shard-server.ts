@@ -22,6 +22,7 @@ import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import { overloaded } from '../requests/overload.ts';
+import type { LeaseGate } from './lease-gate.ts';
 import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
 import { encodeError } from './wire-error.ts';
@@ -37,8 +38,9 @@ export interface ShardServerOptions {
   readonly loads: ShardServerOptions['copy'];
   /** Is called also while the shard serves no clients, because replication and recovery depend on it. */
   readonly parts: ShardServerOptions['copy'];
-  /** Whether the engine is open and admitted, and no other process can be leading the shard. */
+  /** Whether the engine is open and admitted. */
   readonly isServing: () => boolean;
+  readonly gate: LeaseGate;
   readonly onFault: (error: unknown) => void;
 }
 
@@ -64,7 +66,7 @@ export class ShardServer {
 
   /** Never rejects. */
   async serve(call: ShardCall): Promise<ShardOutcome> {
-    const { runtime, directory, isServing, onFault } = this.#options;
+    const { runtime, directory, isServing, gate, onFault } = this.#options;
     const requestedAtMs = runtime.monotonicMs() - call.elapsedMs;
     if (call.revision > Math.max(directory.state.revision, this.#awaitedRevision)) {
       await awaitRevision(runtime, directory, call.revision);
@@ -85,8 +87,11 @@ export class ShardServer {
         await this.#awaitUnsealed();
         return 'unreached';
       }
-      if (error instanceof DatabaseError)
-        return error.kind.status < 500 || isServing() ? { error: encodeError(error) } : 'unknown';
+      if (error instanceof DatabaseError) {
+        const isFinal =
+          error.kind.status < 500 ? gate.vouchesFor(error, call.name) : isServing() && gate.isLeased;
+        return isFinal ? { error: encodeError(error) } : 'unknown';
+      }
       onFault(error);
       return 'unknown';
     } finally {
@@ -116,10 +121,12 @@ export class ShardServer {
     await waitUntil(runtime, () => this.#running === 0, { pollMs: DRAIN_POLL_MS, timeoutMs: DRAIN_MS });
   }
 
-  #accepts({ name, request: { path }, revision }: ShardCall): boolean {
-    const { directory, engine, isServing } = this.#options;
+  #accepts({ name, request, revision }: ShardCall): boolean {
+    const { directory, engine, isServing, gate } = this.#options;
+    const { path } = request;
     if (name === 'parts') return !this.#isDraining;
     if (this.#isDraining || !isServing() || hasLeft(directory.state, engine.region)) return false;
+    if (!gate.admits(name, request)) return false;
     return (
       directory.state.revision >= revision ||
       directory.findContainer(path.database, path.container) !== undefined

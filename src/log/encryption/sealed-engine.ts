@@ -6,6 +6,7 @@
  * before it claims the stream: one that lacks the key never leads, and so never judges or deletes anything.
  */
 import { SerialQueue } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { BlobStore } from '../blob-store.ts';
 import type { Lsn, PartitionNumber } from '../log.ts';
@@ -83,7 +84,8 @@ export class SealedEngine implements LogEngine {
     }
     const { led } = this.#encryption;
     const group = { batches: batches.map((batch) => this.#seal(batch)), extents };
-    const rotated = this.#rotatedKeys();
+    // A swap that keeps the head must change nothing, or a claim could pass it unnoticed.
+    const rotated = next.seq === expected.seq ? undefined : this.#rotatedKeys();
     const isLeader = await (rotated === undefined
       ? this.#stored.swap(expected, next, group)
       : this.#keyChanges.take(() => this.#swapWithKeys(expected, next, group, rotated)));
@@ -151,9 +153,13 @@ export class SealedEngine implements LogEngine {
   ): Promise<boolean> {
     if (this.#keysLsn === undefined) throw new LogEngineError("the log's data keys cannot be read");
     const lsn = this.#keysLsn + 1;
-    const isLeader = await this.#stored.swap(expected, next, {
-      batches: [...group.batches, encodeBatch(KEYS_PARTITION, lsn, [keys.wrapped])],
-      extents: [...group.extents, { partition: KEYS_PARTITION, head: lsn, isDropped: false }],
+    const batches = [...group.batches, encodeBatch(KEYS_PARTITION, lsn, [keys.wrapped])];
+    const extents = [...group.extents, { partition: KEYS_PARTITION, head: lsn, isDropped: false }];
+    const isLeader = await this.#stored.swap(expected, next, { batches, extents }).catch((cause: unknown) => {
+      // No LogEngineError, so that the term ends: only the next claim can tell which keys the log has.
+      throw new DatabaseError('RequestTimeout', 'A change of the data keys has an unknown outcome.', {
+        cause,
+      });
     });
     if (!isLeader) return false;
     [this.#keys, this.#keysLsn] = [keys, lsn];

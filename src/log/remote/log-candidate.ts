@@ -30,6 +30,7 @@ export class LogCandidate {
   /** `consulting` ends when the other nodes have been asked about this head. */
   #seen: { readonly head: StreamHead; readonly sinceMs: number; consulting?: Promise<void> } | undefined;
   #ownClaim: string | undefined;
+  #takenFrom: string | undefined;
   #log: RemoteLog | undefined;
   /** For a candidate outside a cluster's node, such as that of a command. */
   readonly #alone: LogWitness = { known: new KnownPositions(), consult: async () => undefined };
@@ -42,6 +43,11 @@ export class LogCandidate {
   /** The leader's address at the last poll. */
   get leader(): string | undefined {
     return this.#seen?.head.owner || undefined;
+  }
+
+  /** The leader whose silence caused this node's last claim; undefined if the stream had been released. */
+  get takenFrom(): string | undefined {
+    return this.#takenFrom;
   }
 
   /**
@@ -101,6 +107,7 @@ export class LogCandidate {
   async #claim(head: StreamHead, witness: LogWitness): Promise<RemoteLog | undefined> {
     const { runtime, engine, owner } = this.#options;
     const claim = runtime.uuid();
+    if (head.claim !== this.#ownClaim) this.#takenFrom = head.owner || undefined;
     this.#ownClaim = claim;
     const next = { ...head, term: head.term + 1, seq: head.seq + 1, claim, owner };
     if (!(await engine.swap(head, next, EMPTY_GROUP))) return undefined;

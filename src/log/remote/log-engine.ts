@@ -81,6 +81,8 @@ export interface LogEngine {
 /** The engine is unreachable, misconfigured, or did not confirm a write. */
 export class LogEngineError extends Error {
   override name = 'LogEngineError';
+  /** An administrator has shut the server down, as for a switchover, so another is likely to follow soon. */
+  isPlanned = false;
 }
 
 /** The head of a stream that was never claimed. */

@@ -24,12 +24,21 @@ const SESSION_SETTINGS = [
   'tcp_keepalives_count=5',
 ];
 
+/** PostgreSQL's code for a session that a shutdown has ended. */
+const ADMIN_SHUTDOWN = '57P01';
+
 export type Lane = keyof typeof LANES;
 
 /** A prepared statement, or a script if it has no name. */
 export interface Statement {
   readonly name?: string;
   readonly text: string;
+}
+
+/** Whether the server was asked to stop. The death of its postmaster has this code too, in another routine. */
+function isPlannedStop(error: unknown): boolean {
+  const { code, routine } = error as Partial<pg.DatabaseError>;
+  return code === ADMIN_SHUTDOWN && (routine === 'ProcessInterrupts' || routine === 'SyncRepWaitForLSN');
 }
 
 /**
@@ -82,7 +91,7 @@ class Member {
       application_name: 'orrery',
     });
     pool.on('error', (error) => {
-      if (lane === 'commit') this.fail(error.message);
+      if (lane === 'commit') this.fail(error.message, isPlannedStop(error));
     });
     // The driver also rejects the statement that was running on the broken connection.
     pool.on('connect', (client) => client.on('error', () => undefined));
@@ -118,8 +127,10 @@ class Member {
     const client = await this.#pools[lane].connect();
     let unreplicated: LogEngineError | undefined;
     // A cancelled wait for the standbys reports success, and only this warning says otherwise.
+    let isPlanned = false;
     const onNotice = (notice: { routine?: string | undefined; message?: string | undefined }) => {
       if (notice.routine === 'SyncRepWaitForLSN') unreplicated = new LogEngineError(notice.message);
+      isPlanned ||= isPlannedStop(notice);
     };
     client.on('notice', onNotice);
     try {
@@ -133,15 +144,15 @@ class Member {
       return rows;
     } catch (error) {
       // Fail the member before the pool hands the freed slot to a waiting statement.
-      if (lane === 'commit') this.fail(explain(error));
+      if (lane === 'commit') this.fail(explain(error), isPlanned || isPlannedStop(error));
       client.release(true);
       throw error;
     }
   }
 
-  fail(reason: string): void {
+  fail(reason: string, isPlanned = false): void {
     if (this.failure !== undefined) return;
-    this.failure = this.#errorOf(reason);
+    this.failure = Object.assign(this.#errorOf(reason), { isPlanned });
     for (const reject of this.#pending) reject(this.failure);
     this.#endPools();
   }
@@ -187,6 +198,9 @@ export class PostgresPrimary {
     const primary = await Promise.any(members.map((member) => member.open())).catch(() => undefined);
     for (const member of members) if (member !== primary) member.fail('not the primary');
     if (primary !== undefined) return primary;
-    throw new LogEngineError(`no primary (${members.map(({ failure }) => failure?.message).join('; ')})`);
+    const error = new LogEngineError(
+      `no primary (${members.map(({ failure }) => failure?.message).join('; ')})`,
+    );
+    throw Object.assign(error, { isPlanned: this.#member?.failure?.isPlanned === true });
   }
 }

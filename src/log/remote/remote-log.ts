@@ -8,7 +8,7 @@
  */
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { type Cancel, type Runtime, sleep } from '../../runtime/index.ts';
 import { FrameKind } from '../frame.ts';
 import { GroupCommit } from '../group-commit.ts';
 import { type Batch, ENTRY_BYTES_MAX, type Log, type Lsn, type PartitionNumber } from '../log.ts';
@@ -16,6 +16,7 @@ import type { LogRecord } from '../log-record.ts';
 import { encodeBatch } from './batch.ts';
 import { type LogWitness, lackedBy } from './known-positions.ts';
 import {
+  EMPTY_GROUP,
   type Extent,
   type Group,
   type LogEngine,
@@ -26,6 +27,7 @@ import {
 import { StreamView } from './stream-view.ts';
 
 const HEARTBEATS_PER_LEASE = 4;
+const RESUME_POLL_MS = 100;
 const HEARTBEAT: LogRecord = { kind: FrameKind.group, partition: 0, lsn: 0 };
 
 export interface RemoteLogOptions {
@@ -38,7 +40,8 @@ export interface RemoteLogOptions {
 
 /**
  * The leader's log on a remote engine, for one term. One group is in flight at a time. A group that is
- * refused or has an unknown outcome fails the log and is never retried: the next claim decides its fate.
+ * refused fails the log. So does one of unknown outcome, unless the leader can *resume* its term: see
+ * `resumeWithin`. The next claim then decides that group's fate.
  */
 export class RemoteLog extends StreamView implements Log {
   readonly failed: Promise<unknown>;
@@ -47,6 +50,9 @@ export class RemoteLog extends StreamView implements Log {
   #position: StreamHead;
   #renewedAtMs = Number.NEGATIVE_INFINITY;
   #cancelHeartbeat: Cancel = () => undefined;
+  #resumeMs = 0;
+  /** The error that has left the group in flight with an unknown outcome. */
+  #interruption: LogEngineError | undefined;
   #isPurgeDue = true;
   #purging: Promise<void> | undefined;
 
@@ -75,6 +81,24 @@ export class RemoteLog extends StreamView implements Log {
   holdsLease(): boolean {
     const { runtime, leaseMs } = this.#options;
     return this.#commits.isOpen && runtime.monotonicMs() < this.#renewedAtMs + leaseMs;
+  }
+
+  /** Whether a group has an unknown outcome, so that further appends would have to wait. */
+  get isResuming(): boolean {
+    return this.#interruption !== undefined;
+  }
+
+  /** Whether the leader is resuming after a planned shutdown of the engine's server. */
+  get isSwitching(): boolean {
+    return this.#interruption?.isPlanned === true;
+  }
+
+  /**
+   * Lets the term outlast a failure of the engine that ends within this time, during which appends and reads
+   * wait. The limit is 0 at first. A new one also applies to a wait that has begun.
+   */
+  resumeWithin(limitMs: number): void {
+    this.#resumeMs = limitMs;
   }
 
   /** Resolves when all earlier appends are durable and the lease is renewed. */
@@ -120,11 +144,8 @@ export class RemoteLog extends StreamView implements Log {
   }
 
   protected override fetch(partition: PartitionNumber, fromLsn: Lsn, bytesMax: number): Promise<Batch[]> {
-    return super
-      .fetch(partition, fromLsn, bytesMax)
-      .catch((cause: unknown) =>
-        cause instanceof LogEngineError ? this.#fail(cause) : Promise.reject(cause),
-      );
+    const read = () => super.fetch(partition, fromLsn, bytesMax);
+    return read().catch((cause: unknown) => this.#repeat(read, cause));
   }
 
   async #commit(records: readonly LogRecord[]): Promise<void> {
@@ -153,20 +174,66 @@ export class RemoteLog extends StreamView implements Log {
     assert(expected.owner !== '', 'a leader sends no group after it has released the log');
     const owner = isClosing ? '' : expected.owner;
     const next = { ...expected, seq: expected.seq + 1, owner };
-    const { runtime, leaseMs, witness } = this.#options;
-    // After the lease, another node may have led, and the database may have lost all of that term.
-    const hasLapsed =
-      Number.isFinite(this.#renewedAtMs) && runtime.monotonicMs() >= this.#renewedAtMs + leaseMs;
-    if (hasLapsed) await witness.consult(expected);
-    if (lackedBy(expected, witness.known.of(expected.identity)))
-      this.#fail('another node knows of later commits');
+    const { runtime, witness } = this.#options;
+    if (this.#hasLapsed()) await witness.consult(expected);
+    this.#demandNothingLost(expected);
+    // The lease counts from the first attempt: a candidate may have been watching `next` since then, even if
+    // a failover has undone it meanwhile.
     const sentAtMs = runtime.monotonicMs();
-    const isLeader = await this.engine.swap(expected, next, group).catch((cause) => this.#fail(cause));
+    const isLeader = await this.engine
+      .swap(expected, next, group)
+      .catch((cause: unknown) => this.#resume(next, group, cause));
     if (!isLeader) this.#fail('another node has claimed the log');
     assert(this.#position === expected, 'a leader has one group in flight at a time');
     this.#position = next;
     this.#renewedAtMs = sentAtMs;
     witness.known.noteAcknowledged(next);
+  }
+
+  /** After the lease, another node may have led, and the database may have lost all of that term. */
+  #hasLapsed(): boolean {
+    const { runtime, leaseMs } = this.#options;
+    return Number.isFinite(this.#renewedAtMs) && runtime.monotonicMs() >= this.#renewedAtMs + leaseMs;
+  }
+
+  #demandNothingLost(head: StreamHead): void {
+    if (lackedBy(head, this.#options.witness.known.of(head.identity)))
+      this.#fail('another node knows of later commits');
+  }
+
+  /** Settles a swap of unknown outcome. False if the stream is no longer this leader's. */
+  async #resume(next: StreamHead, group: Group, cause: unknown): Promise<boolean> {
+    const expected = this.#position;
+    if (next.owner === '' || !(cause instanceof LogEngineError)) this.#fail(cause);
+    const settle = async (): Promise<boolean> => {
+      const head = await this.engine.peek();
+      if (head.claim !== expected.claim || (head.seq !== expected.seq && head.seq !== next.seq)) return false;
+      if (this.#hasLapsed()) await this.#options.witness.consult(head);
+      this.#demandNothingLost(head);
+      // A group that is there may lack its quorum, which any later swap proves. That swap keeps `seq`,
+      // because standbys and witnesses take a higher one to mean that the group before was acknowledged.
+      if (await this.engine.swap(head, next, head.seq === next.seq ? EMPTY_GROUP : group)) return true;
+      throw new LogEngineError('the head of the log has changed');
+    };
+    this.#interruption = cause;
+    return this.#repeat(settle, cause).finally(() => {
+      this.#interruption = undefined;
+    });
+  }
+
+  /** Repeats a call that has failed with `first`, until the engine answers or the log must fail. */
+  async #repeat<T>(call: () => Promise<T>, first: unknown): Promise<T> {
+    const { runtime } = this.#options;
+    const sinceMs = runtime.monotonicMs();
+    for (let cause = first; ; await sleep(runtime, RESUME_POLL_MS)) {
+      if (!(cause instanceof LogEngineError)) throw cause;
+      if (!this.#commits.isOpen || runtime.monotonicMs() - sinceMs >= this.#resumeMs) this.#fail(cause);
+      try {
+        return await call();
+      } catch (error) {
+        cause = error;
+      }
+    }
   }
 
   #fail(cause: unknown): never {

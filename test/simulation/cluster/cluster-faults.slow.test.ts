@@ -51,6 +51,9 @@ async function playWorld(
     isOver = true;
     await clients;
     await cluster.sleep(5_000);
+    // Below Session, a deposed leader may answer a read.
+    if (['ConsistentPrefix', 'Eventual'].includes(account(cluster).consistency.level))
+      history.registers.length = 0;
     history.check(await Promise.all(cluster.nodes.map((node) => cluster.items(node))));
   });
   expect(cluster.lines.filter((line) => /stays down|AssertionError|TypeError/.test(line))).toEqual([]);
@@ -198,6 +201,26 @@ test.each(SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed <= 2))
   },
 );
 
+const LEVELS = ['Strong', 'BoundedStaleness', 'Session', 'ConsistentPrefix', 'Eventual'];
+
+test.each(
+  SEEDS.filter((seed) => process.env.ORRERY_CLUSTER_SEEDS || seed === 1).flatMap((seed) =>
+    LEVELS.map((level) => [seed, level]),
+  ),
+)('seed %i loses nothing at %s while logs are away and leaders resume', async (seed, level) => {
+  const cluster = new SimulatedCluster(seed, level, { shards: 1 + ((seed + LEVELS.indexOf(level)) % 2) });
+  const kinds = [
+    'switchover',
+    'switchover',
+    'noQuorum',
+    'unknownOutcomes',
+    'cutFromLog',
+    'cutFromAll',
+    'pause',
+  ];
+  await playWorld(cluster, level === 'Strong', kinds);
+});
+
 test('unknown outcomes, fencing, undone commits and trimming all occur, and lose nothing', async () => {
   let missing = ['fenced', 'unknown', 'undone', 'purged'];
   for (let seed = 1; seed <= 8 && missing.length > 0; seed++) {
@@ -216,7 +239,10 @@ test('the checker finds a leader that serves after its lease', async () => {
         ...home,
         poll: (mayClaim) => home.poll(mayClaim).then((won) => won && { ...won, holdsLease: () => true }),
       });
-      await playWorld(cluster, false, ['cutFromAll']);
+      // Such a leader also takes its successor's writes for damage.
+      await playWorld(cluster, false, ['cutFromAll']).catch((error) => {
+        if (error.message.includes('linearizability')) throw error;
+      });
     }
   };
   await expect(search()).rejects.toThrow('linearizability');

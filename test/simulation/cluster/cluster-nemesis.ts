@@ -83,6 +83,17 @@ function shardFailover(cluster: SimulatedCluster, node: string) {
   return () => ordered.then(() => order('online'));
 }
 
+function switchover({ logs, random }: SimulatedCluster, node: string) {
+  const engine = logs[node[0]];
+  const ended =
+    engine.isRefusing ||
+    engine.switchOver(random.between(200, 9_000), {
+      undoes: random.next() < 0.5,
+      isPlanned: random.next() < 0.5,
+    });
+  return () => ended;
+}
+
 /** A fault of the region's log group `b` alone. */
 function groupFault({ groups, directory, random }: SimulatedCluster, node: string) {
   const kind = random.pick(['cutFromLog', 'noQuorum', 'noQuorum', 'unknownOutcomes', 'down']);
@@ -123,11 +134,15 @@ export async function injectFaults(cluster: SimulatedCluster, kinds: string[], m
       if (busy.has(node)) continue;
       busy.add(node);
       cluster.note(`${kind} at ${node}`);
-      const end = { ...FAULTS, ...OBJECT_FAULTS, shardFailover, loseHolders, groupFault, ...more }[kind](
-        cluster,
-        node,
-        busy,
-      );
+      const end = {
+        ...FAULTS,
+        ...OBJECT_FAULTS,
+        shardFailover,
+        loseHolders,
+        groupFault,
+        switchover,
+        ...more,
+      }[kind](cluster, node, busy);
       await cluster.sleep(random.between(1_000, 12_000));
       await end();
       cluster.note(`end of ${kind} at ${node}`);

@@ -31,7 +31,6 @@ export const REGIONS = ['A', 'B', 'C'];
 export const NODES = REGIONS.flatMap((region) => [`${region}1`, `${region}2`]);
 export const KEY = btoa('the key');
 export const DOCS = '/dbs/d/colls/c/docs';
-const CLIENT_TIMEOUT_MS = 8_000;
 
 /** Real nodes over a simulated network, a simulated log engine for each region, and one for the directory. */
 export class SimulatedCluster {
@@ -53,6 +52,7 @@ export class SimulatedCluster {
   readonly zones: Record<string, string> = {};
   /** The time over which `play` starts the nodes. */
   startMs = 1_500;
+  clientTimeoutMs = 8_000;
   /** Plants a bug in the home of a shard's log. */
   tamper = (home, _stream: string, _address: string) => home;
   /** The `--objects` of the nodes that start from now on. */
@@ -62,6 +62,8 @@ export class SimulatedCluster {
   readonly #sharedThroughput: number | undefined;
   /** The account's name for the region of a letter. */
   readonly #nameOf: (letter: string) => string;
+  /** The headers of the requests that a node has passed on to another region. */
+  readonly #passedOn = new WeakSet();
   #lives = 0;
 
   constructor(
@@ -263,6 +265,12 @@ export class SimulatedCluster {
       dropStore: async (path) => void stores.delete(path),
       onFatal: (reason) => this.fatal.push(reason),
     });
+    const { peers } = host.main;
+    const call = peers.call.bind(peers);
+    peers.call = (to, kind, argument, timeoutMs) => {
+      if (kind === 'request' && to[0] !== name[0]) this.#passedOn.add(argument.request.headers);
+      return call(to, kind, argument, timeoutMs);
+    };
     this.running.set(name, { host, node: host.main, tenants, machine: runtime, log, stores, storeMemory });
   }
 
@@ -346,18 +354,18 @@ export class SimulatedCluster {
 
   client(name: string): ItemClient {
     const keyed = (id: string) => ({ 'x-ms-documentdb-partitionkey': JSON.stringify([id]) });
+    let last: { status: number; body?; isPassedOn?: boolean } | undefined;
     return {
-      upsert: async (item) =>
-        (
-          await this.request(name, 'POST', DOCS, item, {
-            ...keyed(item.id),
-            'x-ms-documentdb-is-upsert': 'true',
-          })
-        ).status,
-      read: async (id) => {
-        const { status, body } = await this.request(name, 'GET', `${DOCS}/${id}`, undefined, keyed(id));
-        return { status, value: body?.value };
+      upsert: async (item) => {
+        const headers = { ...keyed(item.id), 'x-ms-documentdb-is-upsert': 'true' };
+        last = await this.request(name, 'POST', DOCS, item, headers);
+        return last.status;
       },
+      read: async (id) => {
+        last = await this.request(name, 'GET', `${DOCS}/${id}`, undefined, keyed(id));
+        return { status: last.status, value: last.body?.value };
+      },
+      wasPassedOn: () => last?.isPassedOn === true,
     };
   }
 
@@ -406,7 +414,7 @@ export class SimulatedCluster {
       name,
       (node) => (tenant === undefined ? node : this.running.get(name).tenants.get(tenant)()).router.handle,
       { method, target, headers, body, peer, secure },
-      CLIENT_TIMEOUT_MS,
+      this.clientTimeoutMs,
     );
   }
 
@@ -421,7 +429,8 @@ export class SimulatedCluster {
           body: Buffer.from(JSON.stringify(request.body) ?? ''),
         });
         const text = Buffer.from(response.body ?? '').toString();
-        resolve({ ...response, body: text.startsWith('# HELP') ? text : JSON.parse(text || 'null') });
+        const body = text.startsWith('# HELP') ? text : JSON.parse(text || 'null');
+        resolve({ ...response, body, ...(this.#passedOn.has(request.headers) && { isPassedOn: true }) });
       });
     });
   }

@@ -31,6 +31,8 @@ export class SimulatedEngine {
   /** Names of the machines that cannot reach it. */
   readonly cut = new Set<string>();
   isDown = false;
+  /** Requests fail at once, as while PostgreSQL has no primary. */
+  isRefusing = false;
   /** Whether requests for this stream get no response. */
   hangs = (_stream: string) => false;
   /** Sees each request, with the name of the machine that sends it. */
@@ -43,6 +45,9 @@ export class SimulatedEngine {
   streams = new Map<string, Stream>();
   /** What a majority has, while there is no quorum. */
   #replicated: Map<string, Stream> | undefined;
+  /** Each fails a request that has no response yet. */
+  readonly #unanswered = new Set<() => void>();
+  #isPlanned = false;
   readonly #runtime: SimulatedRuntime;
   readonly #random: SeededRandom;
 
@@ -61,6 +66,19 @@ export class SimulatedEngine {
       this.counts.undone++;
     }
     this.#replicated = undefined;
+  }
+
+  /** Changes the primary in `ms`. The last writes get no response, and are kept or undone. */
+  async switchOver(ms: number, { undoes = false, isPlanned = false }): Promise<void> {
+    this.#isPlanned = isPlanned;
+    this.loseQuorum();
+    await this.#runtime.sleep(100, 'switchover');
+    this.isRefusing = true;
+    await this.#runtime.sleep(10, 'switchover');
+    this.regainQuorum({ byFailover: undoes });
+    for (const fail of this.#unanswered) fail();
+    await this.#runtime.sleep(ms - 110, 'switchover');
+    this.isRefusing = false;
   }
 
   copy(): Map<string, Stream> {
@@ -129,7 +147,17 @@ export class SimulatedEngine {
   #call<T>(machine: SimulatedMachine, name: string, kind: 'read' | 'write', effect: () => T): Promise<T> {
     this.onCall?.(machine.name);
     return new Promise((resolve, reject) => {
-      const cancel = machine.after(TIMEOUT_MS, () => reject(new LogEngineError('timeout')));
+      const failAfter = (delayMs: number, reason: string) =>
+        machine.after(delayMs, () => {
+          this.#unanswered.delete(disconnect);
+          reject(
+            Object.assign(new LogEngineError(reason), { isPlanned: this.#isPlanned && reason !== 'timeout' }),
+          );
+        });
+      const disconnect = () => void failAfter(1, 'no primary');
+      if (this.isRefusing) return disconnect();
+      const cancel = failAfter(TIMEOUT_MS, 'timeout');
+      this.#unanswered.add(disconnect);
       if (this.isDown || this.cut.has(machine.name) || this.hangs(name)) return;
       const draw = this.#random.next();
       const isLate = draw < this.mishaps / 2;
@@ -142,6 +170,7 @@ export class SimulatedEngine {
         }
         machine.after(1 + (this.lagMs.get(machine.name) ?? 0), () => {
           cancel();
+          this.#unanswered.delete(disconnect);
           resolve(result);
         });
       });

@@ -1,0 +1,21 @@
+/**
+ * The reads that wait for another node. A node that hangs neither answers nor closes its channel, so without
+ * this they would wait for a timeout while its successor already serves.
+ */
+export class PendingReads {
+  readonly #pending = new Map<() => void, () => boolean>();
+
+  /** The answer, or undefined as soon as the read `isMisdirected`. The caller then sends it again. */
+  watch<T>(answer: Promise<T>, isMisdirected: () => boolean): Promise<T | undefined> {
+    return new Promise((resolve, reject) => {
+      const giveUp = (): void => resolve(undefined);
+      this.#pending.set(giveUp, isMisdirected);
+      void answer.then(resolve, reject).then(() => this.#pending.delete(giveUp));
+    });
+  }
+
+  /** Call it whenever a leader may have changed. */
+  review(): void {
+    for (const [giveUp, isMisdirected] of this.#pending) if (isMisdirected()) giveUp();
+  }
+}
