@@ -33,7 +33,7 @@ export interface LeaseGateOptions {
 
 /** An operation waits for this share of a request's timeout, as it does for a leader. */
 const WAIT_SHARE = 0.8;
-const POLL_MS = 20;
+const POLL_MS = 50;
 /** The reads that only answer a client. They have the account's level unless they name one. */
 const CLIENT_READS: readonly string[] = ['read', 'query', 'list'];
 /** An API also builds its writes on these, so they may be stale only if they say so. */

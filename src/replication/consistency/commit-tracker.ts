@@ -147,6 +147,8 @@ export class CommitTracker {
     if (!this.#isStrong() || !this.#context.isWriter()) return;
     // A lease that held up a commit may have expired.
     this.#recomputePending();
+    // A leader that may have been deposed grants no leases, and does not know what is committed.
+    if (!this.#context.mayVouch()) return;
     const proposal = this.#quorum.propose(this.#context.nowMs(), this.#view);
     if (proposal === undefined) return;
     this.#changeQuorum(this.#quorum.epoch, proposal).catch((error: unknown) => {

@@ -302,6 +302,14 @@ test('clients leave a region whose planned switchover does not end', () =>
     expect(ms).toBeLessThan(13_000);
   }));
 
+test('at Strong, a write region without its log leaves the quorum set as it is', () =>
+  play({ level: 'Strong' }, async (cluster) => {
+    const { quorum } = nodeOf(cluster, 'B1').account;
+    void cluster.logs.A.switchOver(20_000, {});
+    await cluster.sleep(15_000);
+    expect(nodeOf(cluster, 'B1').account.quorum).toEqual(quorum);
+  }));
+
 test('regions that share a database keep their clients through its outage', () =>
   play(PAIR, async (cluster) => {
     const before = nodeOf(cluster, 'A1').router.apis();

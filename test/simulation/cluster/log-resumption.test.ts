@@ -1,6 +1,8 @@
 /** A leader settles a group of unknown outcome, and keeps its term. */
+import { randomBytes, randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { remoteHome } from '../../../src/cluster/index.ts';
+import { Keyring } from '../../../src/log/encryption/keyring.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';
@@ -8,14 +10,15 @@ import { SimulatedEngine } from './simulated-engine.ts';
 
 const entry = (text: string) => [Buffer.from(text)];
 
-async function play(story) {
+async function play(story, encryption?) {
   const random = new SeededRandom(1);
   const runtime = new SimulatedRuntime({ random: random.split('runtime'), trace: new Trace() });
   const server = new SimulatedEngine(runtime, random.split('engine'));
   const sleep = (ms: number) => runtime.sleep(ms, 'story');
   const homeOf = (owner: string) => {
     const machine = runtime.forRegion(owner);
-    return remoteHome({ runtime: machine, engine: server.connect(machine, 's'), owner, leaseMs: 2_000 });
+    const engine = server.connect(machine, 's');
+    return remoteHome({ runtime: machine, engine, owner, leaseMs: 2_000, encryption });
   };
   const run = async () => {
     const { log } = await homeOf('a').poll();
@@ -99,3 +102,22 @@ test('a read of old entries waits for the log', () =>
     expect(server.isRefusing).toBe(false);
     await switching;
   }));
+
+test('an encrypted log resumes, unless its keys may have changed', () => {
+  const [oldKey, newKey] = [randomBytes(32), randomBytes(32)];
+  let keyring = new Keyring({ uuid: randomUUID }, [oldKey]);
+  const encryption = { fileKeys: () => keyring, agreedKey: () => keyring.ids[0] };
+  return play(async ({ log, server, sleep, rival }) => {
+    const switching = server.switchOver(1_000, {});
+    expect(await log.append(1, 0, entry('x'))).toBe(1);
+    await switching;
+    await sleep(100);
+    keyring = new Keyring({ uuid: randomUUID }, [newKey, oldKey]);
+    void server.switchOver(1_000, {});
+    await expect(log.append(1, 1, entry('y'))).rejects.toMatchObject({ code: 'RequestTimeout' });
+    await sleep(1_000);
+    let won = await rival.poll();
+    while (won === undefined) won = await sleep(100).then(() => rival.poll());
+    expect(`${await won.log.read(1, 1, 100)}`).toBe('x,y');
+  }, encryption);
+});
