@@ -138,6 +138,10 @@ export const PARTS = {
     ...clusterFiles('hung-primary'),
   ),
   'cluster-service': cluster('object storage, and az', ...clusterFiles('objects', 'service')),
+  'cluster-outages': {
+    ...cluster('the table of outages, which needs root and mongod', ...clusterFiles('outages')),
+    isVerbose: true,
+  },
   'cluster-manual': cluster('the documented set-up, which needs root', ...clusterFiles('documented')),
   ...Object.fromEntries(
     [1, 2, 3, 4].map((n) => [

@@ -1,37 +1,15 @@
-/** Follows docs/operating/cluster.md block by block, with the files of deploy/ as they are shipped. Needs root. */
+/**
+ * Follows docs/operating/cluster.md block by block, with the files of deploy/ as they are shipped. Needs
+ * root.
+ */
 import { readFileSync } from 'node:fs';
 import { Agent } from 'node:https';
 import { CosmosClient } from '@azure/cosmos';
 import { afterAll, afterEach, beforeAll, expect, test, vi } from 'vitest';
 import { accountResourceId } from '../../src/api/protocol/index.ts';
-import { Machines, machinesOf } from './machines.ts';
+import { blocksIn, createMachines, SET_UP, sectionOf } from './documented-set-up.ts';
 
-const PAGE = readFileSync(new URL('../../docs/operating/cluster.md', import.meta.url), 'utf8');
-const BALANCERS = { us: '10.77.0.201', eu: '10.77.0.202' };
-
-const sectionOf = (title: string) => PAGE.split(/^#{2,3} /m).find((text) => text.startsWith(`${title}\n`));
-const blocksIn = (text: string) => [...text.matchAll(/^```sh\n(.*?)^```/gms)].map(([, block]) => block);
-
-const inNorthEurope = (block: string) =>
-  block
-    .replace(/\bpg([123])\b/g, (_all, number) => `pg${Number(number) + 3}`)
-    .replace(/\bus-(\d)/g, 'eu-$1')
-    .replaceAll('west-us', 'north-europe')
-    .replaceAll('West-US', 'North-Europe');
-
-const SET_UP = blocksIn(/^## Set up\n.*?^## /ms.exec(PAGE)[0]).flatMap((block) =>
-  sectionOf('Each region').includes(block) ? [block, inNorthEurope(block)] : [block],
-);
-/** The table of ports, as pairs of the balancer's and the node's. */
-const PORTS = [...sectionOf('Clients').matchAll(/^\| ([\d, ]+) \| (\d+|The same) \|/gm)].flatMap(
-  ([, ports, front]) => ports.split(', ').map((port) => [Number(front) || Number(port), Number(port)]),
-);
-
-const machines = new Machines([...new Set(SET_UP.flatMap(machinesOf))], {
-  'us.example.com': BALANCERS.us,
-  'eu.example.com': BALANCERS.eu,
-  'db.example.com': BALANCERS.eu,
-});
+const machines = createMachines();
 const eventually = (work) => vi.waitFor(work, { timeout: 90_000, interval: 2_000 });
 const fileOf = (path: string) => readFileSync(`${machines.path}/${path}`, 'utf8');
 const keyOf = () => JSON.parse(fileOf('admin/home/prod/admin.json')).key;
@@ -53,7 +31,12 @@ async function writeAndRead(...args: (string | number)[]) {
 function westClient(): CosmosClient {
   const agent = new Agent({ ca: fileOf('admin/home/prod/ca.pem'), servername: 'us.example.com' });
   const connectionPolicy = { enableEndpointDiscovery: false, requestTimeout: 3_000 };
-  return new CosmosClient({ endpoint: `https://${BALANCERS.us}`, key: keyOf(), agent, connectionPolicy });
+  return new CosmosClient({
+    endpoint: `https://${machines.addressOf('us-1')}:8081`,
+    key: keyOf(),
+    agent,
+    connectionPolicy,
+  });
 }
 
 /** Repeats the work until it succeeds, and prints how long that took. */
@@ -80,11 +63,7 @@ const standbysAre = (count: number) =>
     expect(await manage('/metrics')).toContain(`postgres_streaming_standbys{region="West US"} ${count}`),
   );
 
-beforeAll(async () => {
-  await machines.boot();
-  for (const [prefix, address] of Object.entries(BALANCERS))
-    await machines.balance(address, [`${prefix}-1`, `${prefix}-2`], PORTS);
-});
+beforeAll(() => machines.boot());
 afterEach(({ task }) => {
   hasFailed ||= task.result.state === 'fail';
 });

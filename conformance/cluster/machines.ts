@@ -1,11 +1,11 @@
 /**
- * Machines for the commands of docs/operating/cluster.md: each has its own address, host name, processes, /etc and
- * /var/lib, in namespaces on the private bridge of run.sh. Only `apt`, `python3`, `scp` and `systemctl` are stand-ins.
+ * Machines for the commands of docs/operating/cluster.md: each has its own address, host name, processes,
+ * /etc and /var/lib, in namespaces on the private bridge of run.sh. Only `apt`, `python3`, `scp` and
+ * `systemctl` are stand-ins.
  */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
-import { connect, createServer, type Server, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { basename } from 'node:path';
 import { text } from 'node:stream/consumers';
@@ -52,9 +52,8 @@ export class Machines {
   readonly #addresses: Map<string, string>;
   readonly #holders = new Map<string, ChildProcess>();
   readonly #units = new Map<string, { child: ChildProcess; exited: Promise<unknown> }>();
-  readonly #balancers: Server[] = [];
 
-  /** `aliases` has the addresses of further host names. */
+  /** `aliases` has the machines of further host names. */
   constructor(names: string[], aliases: Record<string, string>) {
     this.#addresses = new Map(names.map((name, index) => [name, `10.77.0.${100 + index}`]));
     chmodSync(this.path, 0o755);
@@ -64,9 +63,13 @@ export class Machines {
     const hosts = [
       ['localhost', '127.0.0.1'],
       ...[...this.#addresses].map(([name, address]) => [`${name}.internal`, address]),
-      ...Object.entries(aliases),
+      ...Object.entries(aliases).map(([alias, name]) => [alias, this.addressOf(name)]),
     ];
     writeFileSync(`${this.path}/hosts`, hosts.map(([name, address]) => `${address} ${name}\n`).join(''));
+  }
+
+  addressOf(name: string): string {
+    return this.#addresses.get(name);
   }
 
   async boot(): Promise<void> {
@@ -88,7 +91,7 @@ export class Machines {
     }
   }
 
-  #spawn(name: string, script: string, stdio): ChildProcess {
+  spawn(name: string, script: string, stdio): ChildProcess {
     const { pid } = this.#holders.get(name);
     const enter = [`--target=${pid}`, ...NAMESPACES, `--pid=/proc/${pid}/ns/pid_for_children`];
     const env = {
@@ -105,7 +108,7 @@ export class Machines {
 
   /** Runs a script as root, and returns its output. Rejects when a command fails. */
   async shell(name: string, script: string): Promise<string> {
-    const child = this.#spawn(name, script, ['ignore', 'pipe', 'pipe']);
+    const child = this.spawn(name, script, ['ignore', 'pipe', 'pipe']);
     const [output, errors, [code]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
@@ -130,7 +133,7 @@ export class Machines {
     const read = (path: string) => this.shell(name, `cat ${path}`);
     const script = await startScript(`/etc/orrery/${unit}.service`, read);
     const log = openSync(`${this.path}/logs/${name}-${unit}.log`, 'a');
-    const child = this.#spawn(name, `echo $$ >/run/${unit}.pid\n${script}`, ['ignore', log, log]);
+    const child = this.spawn(name, `echo $$ >/run/${unit}.pid\n${script}`, ['ignore', log, log]);
     closeSync(log);
     this.#units.set(`${name} ${unit}`, { child, exited: once(child, 'exit') });
   }
@@ -144,26 +147,8 @@ export class Machines {
     else if (signal !== 'STOP') await exited;
   }
 
-  /** A TCP balancer at `address`, over the machines in turn. `ports` has pairs of its port and theirs. */
-  async balance(address: string, names: string[], ports: number[][]): Promise<void> {
-    execFileSync('ip', ['address', 'add', `${address}/24`, 'dev', 'regions']);
-    let turn = 0;
-    const forward = (client: Socket, port: number) => {
-      const node = connect({ host: this.#addresses.get(names[turn++ % names.length]), port });
-      node.on('error', () => client.destroy());
-      client.on('error', () => node.destroy());
-      client.pipe(node).pipe(client);
-    };
-    for (const [front, port] of ports) {
-      const server = createServer((client) => forward(client, port));
-      this.#balancers.push(server);
-      await once(server.listen(front, address), 'listening');
-    }
-  }
-
   /** The end of a machine's first process ends all its others. */
   async close({ keepsFiles }: { keepsFiles: boolean }): Promise<void> {
-    for (const server of this.#balancers) server.close();
     const ends = [...this.#holders.values()].map((holder) => holder.exitCode ?? once(holder, 'exit'));
     for (const holder of this.#holders.values()) holder.stdin.end();
     for (const { child } of this.#units.values()) child.kill('SIGCONT');

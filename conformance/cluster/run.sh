@@ -3,6 +3,7 @@
 # --short: one dead node and one dead primary.
 # --upgrade FOLDER: only a rolling upgrade from the built checkout of the previous release in that folder.
 # --full-stop FOLDER: only an upgrade with a full stop, from the built checkout of an older release.
+# --outages [NAME...]: only the table of outages, or those of its events and set-ups.
 # conformance: the suites of suites/, on clusters. After --short, a few of them.
 # Other arguments go to vitest. With VITEST_COMMAND=list, it only lists the tests.
 set -e
@@ -13,6 +14,7 @@ if [ "$1" = --upgrade ] || [ "$1" = --full-stop ]; then
 fi
 cd "$(dirname "$0")/.."
 if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
+if [ "$1" = --outages ]; then shift; export OUTAGES="$*"; set -- cluster/outages.test.ts; fi
 folder=cluster
 if [ "$1" = conformance ]; then folder=cluster/suites; shift; fi
 set -- node_modules/.bin/vitest "${VITEST_COMMAND:-run}" --config "$folder/vitest.config.ts" "$@"

@@ -15,6 +15,7 @@ const LONG = [
   'cluster/mongo-spanning.test.ts',
   'cluster/moves.test.ts',
   'cluster/objects.test.ts',
+  'cluster/outages.test.ts',
   'cluster/promotion.test.ts',
   'cluster/registrar.test.ts',
   DOCUMENTED,

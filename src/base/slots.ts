@@ -10,6 +10,10 @@ export class Slots<T extends object> {
   #values: (T | undefined)[] = [];
   #free: number[] = [];
 
+  get isEmpty(): boolean {
+    return this.#free.length === this.#values.length;
+  }
+
   /** Returns the slot to pass to `remove`. */
   add(value: T): number {
     const slot = this.#free.pop() ?? this.#values.length;

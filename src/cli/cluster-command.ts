@@ -53,7 +53,8 @@ export const node = command(
     const stopped = firstStopSignal();
     const running = await startNode(flags, terminal.err);
     void running.ready.then((ready) => announce(ready, flags.start.json, terminal));
-    await stopped;
+    // Ctrl-C does not wait for a load balancer.
+    if ((await stopped) === 'SIGTERM') await running.drain();
     await running.close();
   },
 );
@@ -70,7 +71,7 @@ const up = command({ table: UP_OPTIONS }, async (flags, terminal) => {
   });
   try {
     const ready = await Promise.race([local.start(), stopped]);
-    if (ready !== undefined) announce(ready, flags.start.json, terminal);
+    if (typeof ready === 'object') announce(ready, flags.start.json, terminal);
     await stopped;
   } finally {
     await local.close();

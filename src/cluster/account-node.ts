@@ -46,7 +46,7 @@ import { ClientRouter } from './routing/client-router.ts';
 import { Detour } from './routing/detour.ts';
 import { NodeShards } from './routing/node-shards.ts';
 import { PendingReads } from './routing/pending-reads.ts';
-import { regionEndpoints } from './routing/region-endpoints.ts';
+import { regionEndpoints, standInTest } from './routing/region-endpoints.ts';
 import { ReturnCheck } from './routing/return-check.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
 import type { Shard } from './shard.ts';
@@ -62,6 +62,7 @@ export class AccountNode {
   /** The shards that the node holds, or watches while they are vacant. */
   readonly shards = new Map<number, Shard>();
   readonly seat: AccountSeat;
+  readonly standsInForLiveRegion: ReturnType<typeof standInTest>;
   readonly #options: AccountNodeOptions;
   readonly #slowLog: SlowLog;
   readonly #listeners: NetworkListener[] = [];
@@ -104,6 +105,7 @@ export class AccountNode {
     const common = { runtime, logger, network, peers: this.peers };
     const members = this.#createMembers(saved);
     this.members = members;
+    this.standsInForLiveRegion = standInTest(region, members, () => this.account, options.endpoints);
     const isAllowed = management.allowFaults;
     const faults = new NodeFaults({
       runtime,
@@ -295,6 +297,7 @@ export class AccountNode {
       writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
       runsApis: (node) => this.#apiNodes.all().includes(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),
+      hasOtherRegions: () => (this.account?.regions.length ?? 0) > 1,
     });
   }
 

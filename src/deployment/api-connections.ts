@@ -81,6 +81,11 @@ export class ApiConnections {
       if (api === staleApi || !this.#isCurrent(target)) endStale(connection, handler);
   }
 
+  /** See `ConnectionHandler.release`. */
+  release(): void {
+    for (const { handler } of this.#bound.values()) handler?.release?.();
+  }
+
   /** Resolves when the APIs have notified their clients of the shutdown. */
   async shutDown(): Promise<void> {
     this.#isClosing = true;

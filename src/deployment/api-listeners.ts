@@ -51,6 +51,13 @@ export interface ApiListeners {
   close(): Promise<void>;
 }
 
+interface ApiHooks {
+  readonly onUnserved?: ((kind: UnservedKind | undefined) => void) | undefined;
+  readonly hold?: Hold | undefined;
+  /** Gets each response of the Table API before it is sent. */
+  readonly amend?: (response: HttpResponse) => HttpResponse;
+}
+
 const TRANSPORTS = { mongo: 'stream', cassandra: 'stream', gremlin: 'websocket', table: 'http' } as const;
 /**
  * How long a proxy lets requests in flight finish in their former region. A MongoDB write is retried only
@@ -65,9 +72,8 @@ const needsResets = (api: ApiName): boolean => api === 'cassandra';
 export async function listenApis(
   options: ApiListenOptions,
   target: () => ApiTarget | undefined,
-  onUnserved?: (kind: UnservedKind | undefined) => void,
-  hold?: Hold,
-): Promise<ApiListeners> {
+  { onUnserved, hold, amend }: ApiHooks = {},
+): Promise<ApiListeners & Pick<ApiConnections, 'release'>> {
   const { host, tls, origins, proxies } = options;
   const connections = new ApiConnections(target, () => onUnserved?.('connection'), hold);
   const unavailable = (request: HttpRequest): HttpResponse => {
@@ -96,13 +102,14 @@ export async function listenApis(
       tls,
       proxies,
       fastPath: options.fastPath,
-      handler,
+      handler: amend ? (request) => Promise.resolve(handler(request)).then(amend) : handler,
       refuse,
     });
   });
   return {
     ports: listeners.ports,
     dropStale: (staleApi) => connections.dropStale(staleApi),
+    release: () => connections.release(),
     close: () => connections.shutDown().then(() => listeners.close()),
   };
 }

@@ -153,7 +153,7 @@ export class RegionChanges {
     const removed = () => applyCommand(directory.state, { kind: 'completeRemoval', region }).state;
     const homes = isDrained ? [] : movedHomes(state, removed(), region);
     if (homes.length > 0) await reportRisk(this.#options, region, { homes });
-    if (isDrained && state.multipleWriteRegions) await this.#awaitAnswers(region);
+    if (isDrained) await this.#awaitAnswers(region);
     await this.#dismiss(region);
     return { isDrained };
   }
@@ -162,7 +162,7 @@ export class RegionChanges {
     return this.#handovers?.executePlanned(command) ?? this.#options.directory.execute(command);
   }
 
-  /** Lets a former home complete the requests of other regions' clients. */
+  /** A client whose request ended with the region might repeat a write that has taken effect. */
   async #awaitAnswers(region: string): Promise<void> {
     const { runtime, hosts } = this.#options;
     const isDone = async () => this.#isStopped || (await hosts.status(region))?.isAnswering !== true;

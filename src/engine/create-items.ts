@@ -77,6 +77,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     forwarder,
     gate,
     operationTimeoutMs,
+    isConnected: options.isConnected,
     sessionTimeoutMs: options.sessionTimeoutMs,
     sessionDeadlineMs: options.sessionDeadlineMs,
     backpressureTimeoutMs: options.backpressureTimeoutMs,

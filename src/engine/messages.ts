@@ -17,6 +17,8 @@ export interface ContainerPath {
 export interface RequestContext {
   /** Session-token header as received. */
   readonly sessionToken?: string;
+  /** The client asks another region if this one cannot get the token's writes, so it need not wait here. */
+  readonly movesWithSession?: boolean;
   /** Must not be stronger than the account's level. */
   readonly consistency?: ConsistencyLevel;
   /** Low-priority requests are rate limited first. */

@@ -1,6 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { MemoryConnection } from '../../test/kit/memory-connection.ts';
+import { createSimulatedClock } from '../../test/kit/simulated-clock.ts';
+import { sleep } from '../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
 
 test('an API that streams waits while the region is paused, and loses the connection when it stops', async () => {
@@ -52,3 +54,38 @@ test.each([true, false])(
     expect([received, client.isClosed]).toEqual(retires ? [['run', 'refused'], false] : [['run'], true]);
   },
 );
+
+test.each([
+  ['pauses between requests', 100, 1],
+  ['never pauses', 1, 20],
+  ['sends nothing more', Number.POSITIVE_INFINITY, 1],
+])('a released connection whose client %s ends between two requests', async (_name, pauseMs, requests) => {
+  const runtime = createSimulatedClock();
+  let isRunning = false;
+  const accept = (connection) => ({
+    onData() {
+      isRunning = true;
+      runtime.after(50, () => {
+        isRunning = false;
+        connection.write('response');
+      });
+    },
+    isIdle: () => !isRunning,
+    onClose() {},
+  });
+  const gate = { runtime, enter: () => accept, onClose() {}, onFault: expect.unreachable };
+  let gated: GatedConnection;
+  const client = new MemoryConnection((connection) => {
+    gated = new GatedConnection(connection, gate);
+    return gated;
+  });
+  const first = client.request('request');
+  const isSilent = pauseMs === Number.POSITIVE_INFINITY;
+  if (isSilent) await first;
+  gated.release();
+  await first;
+  let answered = 1;
+  await (isSilent ? client.receive() : sleep(runtime, pauseMs));
+  for (; !client.isClosed; answered++) await client.request('request').then(() => sleep(runtime, pauseMs));
+  expect(answered).toBe(requests);
+});

@@ -4,9 +4,11 @@
  * connection. An API's handler may *linger* in place of that close: it then keeps the connection and still
  * gets its input. A *retired* handler runs no more requests.
  */
-import type { AcceptConnection, Connection, ConnectionHandler } from '../runtime/index.ts';
+import type { AcceptConnection, Connection, ConnectionHandler, Runtime } from '../runtime/index.ts';
+import { QuietClose } from './quiet-close.ts';
 
 export interface Gate {
+  readonly runtime: Pick<Runtime, 'after'>;
   /** The API; a promise while it loads or the region is paused; undefined if the region does not serve. */
   enter(): AcceptConnection | Promise<unknown> | undefined;
   onFault(error: unknown): void;
@@ -21,6 +23,7 @@ export class GatedConnection implements ConnectionHandler {
   #held: [data: Buffer, isText: boolean][] | undefined;
   #isPausedByApi = false;
   #lingering: Promise<void> | undefined;
+  #quietClose: QuietClose | undefined;
   #isRetired = false;
   #isClosed = false;
 
@@ -31,6 +34,7 @@ export class GatedConnection implements ConnectionHandler {
 
   onData(data: Buffer, isText: boolean): void {
     if (this.#isClosed) return;
+    this.#quietClose?.noteInput();
     if (this.#isRetired) {
       this.#handler?.onData(data, isText);
       return;
@@ -47,7 +51,7 @@ export class GatedConnection implements ConnectionHandler {
     } else if (accept instanceof Promise) {
       this.#held = [[data, isText]];
       this.#connection.pause();
-      accept.then(() => this.#release()).catch((error: unknown) => this.#fail(error));
+      accept.then(() => this.#passHeld()).catch((error: unknown) => this.#fail(error));
     } else {
       try {
         this.#handler ??= accept(this.#forApi());
@@ -73,8 +77,21 @@ export class GatedConnection implements ConnectionHandler {
     return this.#isRetired;
   }
 
+  release(): void {
+    if (this.#isClosed) return;
+    this.#quietClose ??= new QuietClose({
+      runtime: this.#gate.runtime,
+      isIdle: () => this.#held === undefined && this.#handler?.isIdle?.() === true,
+      close: (isQuiet) => {
+        if (isQuiet || !this.retire()) this.#drop();
+      },
+    });
+    this.#handler?.release?.();
+  }
+
   onClose(): void {
     const handler = this.#handler;
+    this.#quietClose?.cancel();
     this.#isClosed = true;
     this.#handler = undefined;
     this.#gate.onClose(this);
@@ -100,7 +117,7 @@ export class GatedConnection implements ConnectionHandler {
     this.#gate.onFault(error);
   }
 
-  #release(): void {
+  #passHeld(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
     if (!this.#isPausedByApi) this.#connection.resume();
@@ -128,7 +145,10 @@ export class GatedConnection implements ConnectionHandler {
       port,
       peer,
       userAgent,
-      write: (data) => connection.write(data),
+      write: (data) => {
+        this.#quietClose?.noteOutput();
+        return connection.write(data);
+      },
       drained: () => this.#drained(),
       signIn: () => connection.signIn?.(),
       keepAlive: () => connection.keepAlive?.(),

@@ -123,7 +123,9 @@ export class LocalRegion {
 
   status(): RegionStatus | undefined {
     if (this.#gate.isPaused || this.#opener.current === undefined) return undefined;
-    return { ...this.#opener.current.region.status(), isServing: this.isServing };
+    const isAnswering = this.#gate.hasRequests || this.apis?.hasRequests === true;
+    const status = this.#opener.current.region.status();
+    return { ...status, isServing: this.isServing, ...(isAnswering && { isAnswering }) };
   }
 
   /** Undefined while the region is down, but not while it reopens by itself. */

@@ -109,6 +109,7 @@ export class RegionApis {
   accept(name: ApiName, connection: Connection): ConnectionHandler {
     const address = connection.peer.replace(/:\d+$/, '');
     const gated = new GatedConnection(connection, {
+      runtime: this.#options.runtime,
       enter: () => {
         if (this.#options.access?.admits(address) === false) return undefined;
         const api = this.#enter(name);
@@ -236,6 +237,16 @@ export class RegionApis {
       if (isNeeded && this.#options.admits() === true) this.#load('mongo')?.catch(onFault);
       else this.watchTtlIndexes();
     });
+  }
+
+  /** Whether a request of the Table API is in flight. */
+  get hasRequests(): boolean {
+    return !this.#requests.isEmpty;
+  }
+
+  /** Ends the open connections, each between two requests. */
+  release(): void {
+    for (const connection of this.#connections) connection.release();
   }
 
   /** Drops every connection and pending request. */

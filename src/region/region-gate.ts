@@ -45,7 +45,11 @@ export class RegionGate {
     this.#options = options;
     this.#turnAway = createRefusal(options.runtime, regionGone(options.region));
     this.#refuseMalformed = createHttpRefusal(options.runtime);
-    this.#down = createRegionDownRefusal(options.runtime, `The region '${options.region}' is not running.`);
+    this.#down = createRegionDownRefusal(
+      options.runtime,
+      `The region '${options.region}' is not running.`,
+      () => options.directory.state.regions.length > 1,
+    );
     this.#interrupted = createInterruptedRefusal(options.runtime, this.#down);
   }
 
@@ -69,6 +73,10 @@ export class RegionGate {
   /** Requests that have met the failed store get 503, which clients retry, in place of 500. */
   noteStoreFailure(): void {
     if (this.#target !== undefined) this.#target.hasStoreFailed = true;
+  }
+
+  get hasRequests(): boolean {
+    return this.#target?.waiting.isEmpty === false;
   }
 
   get isPaused(): boolean {

@@ -92,6 +92,7 @@ export {
   outputOfProgram,
   type Program,
   type ProgramOptions,
+  restingCpuTimeOf,
   startProgram,
 } from './process/programs.ts';
 export {

@@ -20,6 +20,8 @@ export interface ApiEndpoint {
   readonly runtime: Region['runtime'];
   readonly noteFeedRead: RegionApis['noteFeedRead'];
   nowMs(): number;
+  /** As when the node begins to stop. */
+  release(): void;
   /** `port` is the one that the client has dialed. */
   connect(port?: number): MemoryConnection;
   handle(request: HttpRequest): Promise<HttpResponse>;
@@ -91,6 +93,7 @@ export async function openApiDeployment(
       nowMs: () => region.runtime.nowMs(),
       connect: (port) => new MemoryConnection((connection) => apis.accept(api, connection), port),
       handle: async (request) => apis.handle(api, request),
+      release: () => apis.release(),
       noteFeedRead: apis.noteFeedRead,
       runStatement: (statement) => apis.runStatement(api, statement),
     };

@@ -19,7 +19,11 @@ test('the chart passes the linter', () => {
 
 test('a rollout waits for a warm node, and only a dead one is restarted', () => {
   assert.match(render(), /readinessProbe:\s+httpGet: \{ path: \/warm,/);
-  assert.match(render(), /livenessProbe:\s+httpGet: \{ path: \/alive,/);
+  assert.match(
+    render(),
+    /livenessProbe:\s+httpGet: \{ path: \/alive,[^#]*terminationGracePeriodSeconds: 1\n/,
+  );
+  assert.match(render(), /startupProbe:\s+httpGet: \{ path: \/alive,/);
 });
 
 test('nodes require TLS unless the values say otherwise', () => {

@@ -22,7 +22,8 @@ export async function startCluster(data: string, request: StartRequest): Promise
   let isWanted = true;
   const kill = (signal: NodeJS.Signals) => {
     isWanted = false;
-    for (const { child } of nodes) child.kill(signal);
+    // No node remains to which the others could move their clients.
+    for (const { child } of nodes) child.kill(signal === 'SIGTERM' ? 'SIGINT' : signal);
   };
   const logs = () => nodes.flatMap(({ output }) => output.stderr.slice(-20)).join('\n');
   // A standby would hide the death of a node from the test.

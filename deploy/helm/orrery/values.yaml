@@ -56,6 +56,7 @@ requireTls: true
 extraArgs: []
 
 # How long a stopping node goes on serving, while Kubernetes and the load balancer take it out of rotation.
+# The node then ends its open connections within 3 s more.
 drainSeconds: 10
 
 service:

@@ -148,7 +148,7 @@ export interface RegionStatus {
   readonly revision: number;
   /** Whether every write that the region accepted is in its log, and therefore reflected in `partitions`. */
   readonly isSettled: boolean;
-  /** Set while the region runs a write that another region has forwarded. */
+  /** Set while the region runs a request of its own clients, or one that another region has forwarded. */
   readonly isAnswering?: boolean;
   /** Set while a planned move of a home has to wait for a request in this region. */
   readonly hasLongRequests?: boolean;

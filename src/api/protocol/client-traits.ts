@@ -44,6 +44,11 @@ const TRAITS = {
 
   /** Leaves its region after a 503, and its change feed processor gives up its lease (brief-outages.ts). */
   givesUpAtUnavailable: [DOTNET],
+  /**
+   * Tries the other regions after 404/1002, and tells the application when it drops a session token, which it
+   * does only if its last attempt got 404/1002. Other clients drop it in silence, so they have to wait.
+   */
+  movesWithSession: [DOTNET],
   /** Sends a write again after a lost reply, or to hedge it, always with the same activity id. */
   repeatsWrites: [DOTNET],
 

@@ -21,7 +21,7 @@ test('when a region leaves, its idle HTTP connections close, and its MongoDB cli
     all,
     alive,
     pick: (name) => alive(name)[0],
-    checkHealth: async () => undefined,
+    check: async () => undefined,
     progress: async () => ({ partitions: [] }),
     view: async () => ({ regions }),
   };
@@ -41,4 +41,52 @@ test('when a region leaves, its idle HTTP connections close, and its MongoDB cli
   regions = ['B'];
   await once(http, 'close');
   expect([await ask(mongo), await ask(dial(apis.mongo)), await ask(dial(endpoint))]).toEqual(['A', 'B', 'B']);
+});
+
+test('a silent node loses its clients, and another region takes the NoSQL ones until the region is ready', async () => {
+  const regions = ['A', 'B'];
+  const servers = await Promise.all(
+    regions.map((name) =>
+      listenTcp({ host: '127.0.0.1', port: 0 }, (socket) => socket.on('data', () => socket.write(name))),
+    ),
+  );
+  const all = servers.map(({ port }, at) => ({
+    region: regions[at],
+    health: 'ready',
+    ports: { sql: port, mongo: port },
+  }));
+  const alive = (name) => all.filter(({ region, health }) => region === name && health !== 'down');
+  const nothing = async () => undefined;
+  const nodes = {
+    all,
+    alive,
+    pick: (name) => alive(name)[0],
+    check: nothing,
+    progress: nothing,
+    view: nothing,
+  };
+  const start = { port: 0, apis: [{ api: 'mongo', port: 0 }] };
+  const workspace = { runtime: createNodeRuntime(), options: { flags: { start } }, port: async () => 0 };
+  const balancer = new LoadBalancer(workspace, nodes);
+  onTestFinished(() => Promise.all([balancer, ...servers].map((one) => one.close())));
+  const [{ endpoint, apis }] = (await balancer.open(regions, [])).regions;
+  const dial = (url) => connect(Number(new URL(url).port), '127.0.0.1').on('error', () => undefined);
+  const ask = (socket) =>
+    new Promise((resolve) =>
+      socket
+        .once('data', (data) => resolve(`${data}`))
+        .once('close', () => resolve('closed'))
+        .write('?'),
+    );
+  const waiting = dial(endpoint);
+  expect(await ask(waiting)).toBe('A');
+
+  all[0].health = 'down';
+  await once(waiting, 'close');
+  const moved = dial(endpoint);
+  expect([await ask(moved), await ask(dial(apis.mongo))]).toEqual(['B', 'closed']);
+  all[0].health = 'changing';
+  expect(await ask(dial(endpoint))).toBe('B');
+  all[0].health = 'ready';
+  expect([await ask(dial(endpoint)), await ask(moved)]).toEqual(['A', 'B']);
 });

@@ -15,7 +15,7 @@ test('an API has the ports of orrery start, and another only in place of one tha
   const taken = await listen(port + 20);
   const start = { port: 0, apis: [{ api: 'gremlin', port }] };
   const workspace = { runtime: createNodeRuntime(), options: { flags: { start } }, port: async () => 0 };
-  const balancer = new LoadBalancer(workspace, { checkHealth: async () => undefined, pick: () => undefined });
+  const balancer = new LoadBalancer(workspace, { all: [], pick: () => undefined });
   onTestFinished(() => Promise.all([balancer.close(), taken.close()]));
   const { regions, ...global } = await balancer.open(['A', 'B'], []);
   const [first, a, b] = [global, ...regions].map(({ apis }) => Number(new URL(apis.gremlin).port));
@@ -29,9 +29,9 @@ test('a client stays with a node that is alive but not ready, and loses one that
       listenTcp({ host: '127.0.0.1', port: 0 }, (socket) => socket.on('data', () => socket.write(name))),
     ),
   );
-  const [first, second] = servers.map(({ port }) => ({ region: 'A', ports: { sql: port } }));
+  const [first, second] = servers.map(({ port }) => ({ region: 'A', health: 'alive', ports: { sql: port } }));
   let [picked, alive] = [first, [first, second]];
-  const nodes = { checkHealth: async () => undefined, view: async () => undefined };
+  const nodes = { all: [], view: async () => undefined };
   const workspace = { runtime: createNodeRuntime(), options: { flags: { start: { port: 0, apis: [] } } } };
   const balancer = new LoadBalancer(workspace, { ...nodes, pick: () => picked, alive: () => alive });
   onTestFinished(() => Promise.all([balancer, ...servers].map((one) => one.close())));

@@ -3,8 +3,10 @@
  * the ports that `orrery start` uses.
  *
  * Each region's endpoint is a TCP proxy to one of its nodes. The management port leads to the first region by
- * failover priority that has a ready node, and the global endpoint follows by a `GlobalRoute`. Health is
- * checked every second.
+ * failover priority that has a ready node, and the global endpoint follows by a `GlobalRoute`.
+ *
+ * As with deploy/haproxy.cfg, a node that stops answering loses its connections, and other regions answer the
+ * NoSQL clients of one that is down.
  */
 import { spellingAmong } from '../../account/index.ts';
 import { isForwarded } from '../../api/protocol/index.ts';
@@ -42,7 +44,8 @@ export interface Endpoints extends Endpoint {
   readonly regions: readonly (Endpoint & { readonly name: string })[];
 }
 
-const HEALTH_CHECK_MS = 1_000;
+const HEALTH_CHECK_MS = 500;
+const REGIONS_CHECK_MS = 1_000;
 /** A region that has left redirects its requests in flight within this time. */
 const REDIRECT_MS = 1_000;
 
@@ -54,6 +57,10 @@ export class LoadBalancer {
   readonly #pooled: TcpProxy[] = [];
   readonly #proxy = new HttpProxy();
   readonly #global: TcpProxy[] = [];
+  /** Every proxy, with the port of a node to which it leads. */
+  readonly #targets = new Map<TcpProxy, keyof LocalNode['ports']>();
+  /** One loop for each node, so that a silent one delays no other's check. */
+  readonly #healthChecks = new Map<LocalNode, Loop>();
   readonly #route: GlobalRoute;
   /** The regions that have served, and are being removed or offline. */
   #left: readonly string[] = [];
@@ -91,7 +98,7 @@ export class LoadBalancer {
     this.regions = names;
     this.#checks = new Loop(
       this.#workspace.runtime,
-      HEALTH_CHECK_MS,
+      REGIONS_CHECK_MS,
       () => this.#check(),
       () => undefined,
     );
@@ -133,7 +140,8 @@ export class LoadBalancer {
   async close(): Promise<void> {
     this.#proxy.close();
     this.#route.stop();
-    await Promise.all([this.#checks?.stop(), ...this.#listeners.map((listener) => listener.close())]);
+    const stops = [this.#checks, ...this.#healthChecks.values()].map((loop) => loop?.stop());
+    await Promise.all([...stops, ...this.#listeners.map((listener) => listener.close())]);
   }
 
   readonly #manage = async (received: HttpRequest) => {
@@ -148,7 +156,7 @@ export class LoadBalancer {
   };
 
   async #check(): Promise<void> {
-    await this.#nodes.checkHealth();
+    for (const node of this.#nodes.all) if (!this.#healthChecks.has(node)) this.#watch(node);
     const node = this.#foremost();
     const view = node && (await this.#nodes.view(node));
     if (!view?.regions.length) return;
@@ -157,6 +165,25 @@ export class LoadBalancer {
     this.regions = view.regions;
     this.#route.region();
     if (left.length > 0) for (const listener of this.#pooled) listener.dropStale(REDIRECT_MS);
+  }
+
+  #watch(node: LocalNode): void {
+    const check = async (): Promise<void> => {
+      await this.#nodes.check(node);
+      if (node.health !== 'down') return;
+      for (const [proxy, name] of this.#targets) proxy.dropTo(node.ports[name] ?? 0);
+    };
+    this.#healthChecks.set(node, new Loop(this.#workspace.runtime, HEALTH_CHECK_MS, check, () => undefined));
+  }
+
+  /**
+   * The JavaScript client leaves a region when a response tells it to, but not when its connections fail. A
+   * node that has just started takes clients only once it is ready.
+   */
+  #withBackup(own: LocalNode | undefined): LocalNode | undefined {
+    if (own !== undefined && own.health !== 'changing') return own;
+    const other = this.#foremost();
+    return other?.health === 'ready' ? other : (own ?? other);
   }
 
   /** The live nodes that turn their clients away, because they are not ready or their region has left. */
@@ -179,18 +206,22 @@ export class LoadBalancer {
   async #openEndpoint(offset: number, region: string, pick: () => LocalNode | undefined): Promise<Endpoint> {
     const listen = async (api: keyof LocalNode['ports'], port: number) => {
       const name = api === 'cassandra' && offset === 0 ? 'global-cassandra' : api;
+      const hasBackup = api === 'sql' && offset > 0;
       // A live node of the right region keeps its clients. It refuses what it cannot serve, whereas a dropped
       // connection leaves the outcome of a write unknown. Only a node can tell a MongoDB driver to retry,
-      // and it then ends the connection itself.
+      // and it then ends the connection itself. So do a backup, and a node that stops.
       const handBack = (former: number) =>
-        [...this.#nodes.alive(pick()?.region), ...(api === 'mongo' ? this.#refusing() : [])].some(
-          ({ ports }) => ports[name] === former,
-        );
+        [
+          ...this.#nodes.alive(pick()?.region),
+          ...(api === 'mongo' ? this.#refusing() : []),
+          ...this.#nodes.all.filter(({ health }) => (hasBackup ? health !== 'down' : health === 'changing')),
+        ].some(({ ports }) => ports[name] === former);
       const hold = offset === 0 ? () => this.#route.hold : undefined;
       const listener = await listenTcpProxy(
         { host: LOOPBACK, port, handBack, hold },
-        () => pick()?.ports[name],
+        () => (hasBackup ? this.#withBackup(pick()) : pick())?.ports[name],
       );
+      this.#targets.set(listener, name);
       if (offset === 0) this.#global.push(listener);
       this.#listeners.push(listener);
       if (api === 'sql' || api === 'table') this.#pooled.push(listener);

@@ -9,8 +9,8 @@ import type { LocalPostgres } from './local-postgres.ts';
 import { LOOPBACK, PROBE_TIMEOUT_MS, type ProcessRow, type Workspace } from './workspace.ts';
 
 const OTHER_PORTS = ['mongo', 'cassandra', 'gremlin', 'table', 'global-cassandra'] as const;
-/** A busy node answers late, and taking it out would drop its connections. A refusal counts at once. */
-const TIMEOUTS_TOLERATED = 2;
+/** A timeout that comes this much late shows that the balancer itself has not been running. */
+const LATE_MS = 500;
 
 export interface LocalNode {
   readonly name: string;
@@ -23,12 +23,15 @@ export interface LocalNode {
     readonly management: number;
     readonly 'global-cassandra'?: number;
   };
-  /** At the last health check. */
-  health: 'down' | 'alive' | 'ready';
+  /**
+   * At the last health check. A node is `alive` if it has been ready and no longer is, and `changing` while
+   * it starts or stops. Only one that is `down` loses its clients.
+   */
+  health: 'down' | 'changing' | 'alive' | 'ready';
   /** Whether `GET /writable` passed when the node was last ready. */
   isWritable?: boolean;
-  /** How many health checks in a row have timed out. */
-  timeouts: number;
+  /** When the first of the health checks began that have timed out in a row. */
+  silentSinceMs?: number | undefined;
 }
 
 /** The part of a node's `GET /cluster` that is used here. */
@@ -118,7 +121,11 @@ export class LocalNodes {
   /** A node of the region for clients: a ready one, or else one that can refuse them properly. */
   pick(region: string | undefined): LocalNode | undefined {
     const alive = this.alive(region);
-    return alive.find(({ health }) => health === 'ready') ?? alive[0];
+    return (
+      alive.find(({ health }) => health === 'ready') ??
+      alive.find(({ health }) => health === 'alive') ??
+      alive[0]
+    );
   }
 
   /** The nodes of the region that answer, ready or not. */
@@ -132,20 +139,31 @@ export class LocalNodes {
     return node?.health === 'ready' && this.#pid(node) !== undefined;
   }
 
-  async checkHealth(): Promise<void> {
-    const checks = this.all.map(async (node) => {
-      const passes = (path: string) => this.#workspace.probe(`${node.host}:${node.ports.sql}`, path);
-      const { runtime } = this.#workspace;
-      const startMs = runtime.monotonicMs();
-      const isReady = await passes('/ready');
-      const isLate = !isReady && runtime.monotonicMs() - startMs > PROBE_TIMEOUT_MS / 2;
-      node.timeouts = isLate ? node.timeouts + 1 : 0;
-      if (isReady) node.isWritable = Boolean(await passes('/writable'));
-      if (isReady) node.health = 'ready';
-      else if (!isLate || node.timeouts > TIMEOUTS_TOLERATED)
-        node.health = (await passes('/alive')) ? 'alive' : 'down';
-    });
-    await Promise.all(checks);
+  /** Updates a node's `health`. */
+  async check(node: LocalNode): Promise<void> {
+    const workspace = this.#workspace;
+    const ask = (path: string) => workspace.statusOf(`${node.host}:${node.ports.sql}`, path);
+    const startMs = workspace.runtime.monotonicMs();
+    const writable = await ask('/writable');
+    const ready = writable === 503 ? await ask('/ready') : writable;
+    const alive = ready === 503 ? await ask('/alive') : ready;
+    if (alive === undefined) return this.#noteSilence(node, startMs);
+    node.silentSinceMs = undefined;
+    if (ready === 200) node.isWritable = writable === 200;
+    const wasReady = node.health === 'ready' || node.health === 'alive';
+    node.health = ready === 200 ? 'ready' : alive === 200 && wasReady ? 'alive' : 'changing';
+  }
+
+  /** A refusal counts at once. A silent node may be busy, and stays until its lease has run out too. */
+  #noteSilence(node: LocalNode, startMs: number): void {
+    const { runtime, options } = this.#workspace;
+    const nowMs = runtime.monotonicMs();
+    if (nowMs - startMs > PROBE_TIMEOUT_MS + LATE_MS) return;
+    node.silentSinceMs ??= startMs;
+    const isRefused = nowMs - startMs < PROBE_TIMEOUT_MS / 2;
+    const hasSuccessor = this.all.some((other) => other !== node && this.isReady(other));
+    const isOverdue = nowMs - node.silentSinceMs > options.flags.values.lease - LATE_MS;
+    if (isRefused || (hasSuccessor && isOverdue)) node.health = 'down';
   }
 
   view(node: LocalNode): Promise<NodeView | undefined> {
@@ -199,7 +217,8 @@ export class LocalNodes {
   }
 
   async stop(): Promise<void> {
-    await Promise.all(this.all.map(({ name }) => this.#workspace.programs.get(name)?.stop()));
+    // No node remains to which they could move their clients.
+    await Promise.all(this.all.map(({ name }) => this.#workspace.programs.get(name)?.stop('SIGINT')));
   }
 
   #pid({ name }: LocalNode): number | undefined {
@@ -217,7 +236,6 @@ export class LocalNodes {
       address: `${host}:${await port('peers')}`,
       ports,
       health: 'down',
-      timeouts: 0,
     };
   }
 }

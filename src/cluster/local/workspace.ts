@@ -153,11 +153,27 @@ export class Workspace {
 
   /** A process's JSON answer, or undefined if it gives none. A body makes the request a POST. */
   async probe<T>(address: string, path: string, body?: object): Promise<T | undefined> {
+    const answer = await this.#clientOf(address)
+      .json(body ? 'POST' : 'GET', path, body)
+      .catch(() => undefined);
+    return answer as T | undefined;
+  }
+
+  /** The status of a process's answer to a GET, or undefined if it gives none. */
+  statusOf(address: string, target: string): Promise<number | undefined> {
+    return this.#clientOf(address)
+      .request({ method: 'GET', target, headers: {} })
+      .then(
+        ({ status }) => status,
+        () => undefined,
+      );
+  }
+
+  #clientOf(address: string): HttpClient {
     const client =
       this.#clients.get(address) ?? new HttpClient(`http://${address}`, { timeoutMs: PROBE_TIMEOUT_MS });
     this.#clients.set(address, client);
-    const answer = await client.json(body ? 'POST' : 'GET', path, body).catch(() => undefined);
-    return answer as T | undefined;
+    return client;
   }
 
   /** The message with which a node has exited, after a colon. Other programs give none. */

@@ -226,8 +226,8 @@ class ChildNode {
       refuse: createHttpRefusal(this.#runtime),
     });
     const onUnserved = (kind: UnservedKind | undefined) => unserved.count(kind);
-    const regional = await listenApis(apis, router.apis, onUnserved);
-    const global = await listenApis(behindGlobalPorts(apis), router.apis, onUnserved);
+    const regional = await listenApis(apis, router.apis, { onUnserved });
+    const global = await listenApis(behindGlobalPorts(apis), router.apis, { onUnserved });
     this.#global = global;
     this.#listeners.push(sql, regional, global);
     const globalApiPorts = { ...regional.ports, ...global.ports };

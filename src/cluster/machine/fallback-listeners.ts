@@ -42,11 +42,7 @@ export class FallbackListeners {
       const unserved = this.unservedOf(region);
       this.#apis.set(
         port,
-        await listenApis(
-          apis,
-          () => undefined,
-          (kind) => unserved.count(kind),
-        ),
+        await listenApis(apis, () => undefined, { onUnserved: (kind) => unserved.count(kind) }),
       );
     }
     if (this.#isClosed) await this.release(port);
@@ -72,7 +68,11 @@ export class FallbackListeners {
   #refusalOf(region: string): HttpHandler {
     const { runtime, directory } = this.#options;
     const gone = createRefusal(runtime, regionGone(region));
-    const down = createRegionDownRefusal(runtime, `The region '${region}' is not running.`);
+    const down = createRegionDownRefusal(
+      runtime,
+      `The region '${region}' is not running.`,
+      () => directory.state.regions.length > 1,
+    );
     return (request) => {
       // The region may be taken offline, or out of the account, while it is down.
       if (isGone(directory.state, region)) return gone(request);

@@ -268,7 +268,8 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     const { runtime, logger } = this.#options;
     const sinceMs = runtime.monotonicMs() - (this.#restartedAtMs.get(region) ?? Number.NEGATIVE_INFINITY);
     // A region that ends before it has served, or because of its disk, would end again.
-    const restarts = nodes.isServing && !nodes.hasDamagedDisk && sinceMs >= CRASH_LOOP_MS;
+    const restarts =
+      nodes.isServing && !nodes.hasDamagedDisk && (sinceMs >= CRASH_LOOP_MS || nodes.wasFrozen);
     const next = restarts ? 'restarting it' : 'POST /faults/start starts it again';
     logger.error(`region ${region}: its process ended (${how}); ${next}`);
     this.#inTurn(region, () => this.#bury(region, nodes)).catch(() => undefined);

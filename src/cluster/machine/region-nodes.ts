@@ -1,11 +1,12 @@
 import { assert, type Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { RegionDamagedError } from '../../region/index.ts';
-import { type Child, type Runtime, sleep, waitUntil } from '../../runtime/index.ts';
+import { type Child, type Runtime, restingCpuTimeOf, sleep, waitUntil } from '../../runtime/index.ts';
 import { reasonOf } from '../cluster-error.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
 import type { Briefing, Listening, ListenOrder, NodeFailure, OpenOutcome } from '../supervision.ts';
+import { awaitFreeze } from './freeze-watch.ts';
 import { DAMAGED_DISK_EXIT } from './node-launch.ts';
 
 export interface RegionNodesOptions {
@@ -35,7 +36,7 @@ const CRASH_LOOP_MS = 5_000;
 
 /**
  * The nodes of one run of a region, one for each shard. The first has the region's ports, and the region
- * stops when it exits. The others, the workers, are restarted.
+ * stops when it exits. The others, the workers, are restarted. A node that is frozen is killed.
  */
 export class RegionNodes {
   /** Resolves with how the first node has ended, once the region is open. The workers may still run. */
@@ -46,10 +47,13 @@ export class RegionNodes {
   isServing = false;
   /** Whether a node has ended because of its disk. */
   hasDamagedDisk = false;
+  /** Whether the first node was killed because it was frozen. */
+  wasFrozen = false;
   readonly #options: RegionNodesOptions;
   /** Every process that has not ended, also those that are still opening. */
   readonly #children = new Set<Child>();
   readonly #open = new Map<number, OpenNode>();
+  readonly #frozen = new WeakSet<Child>();
   #end: (how: string) => void = () => undefined;
   #isPaused = false;
   #isEnding = false;
@@ -154,7 +158,26 @@ export class RegionNodes {
     if (reported?.kind !== 'open') throw this.#errorOf(reported);
     const node = { child, member: reported.member };
     if (this.#children.has(child)) this.#open.set(shard, node);
+    void this.#killIfFrozen(shard, node);
     return node;
+  }
+
+  async #killIfFrozen(shard: number, { child, member }: OpenNode): Promise<void> {
+    const { runtime, logger, peers, region } = this.#options;
+    const isFrozen = await awaitFreeze({
+      runtime,
+      ping: () => peers.call(member.address, 'isReady', undefined, BRIEFING_TIMEOUT_MS),
+      restingCpuTime: () => restingCpuTimeOf(child.pid),
+      isPaused: () => this.#isPaused,
+      hasEnded: () => this.#isEnding || !this.#children.has(child),
+    });
+    if (!isFrozen) return;
+    logger.error(`region ${region}: the process of shard ${shard} is frozen, so the server kills it`, {
+      region,
+    });
+    this.#frozen.add(child);
+    this.wasFrozen ||= shard === 0;
+    child.signal('SIGKILL');
   }
 
   /** Rejects when the worker cannot be restarted. */
@@ -166,7 +189,7 @@ export class RegionNodes {
       await child.exited;
       await waitUntil(runtime, () => !this.#isPaused || this.#isEnding, { pollMs: RETRY_MS });
       if (this.#isEnding) return;
-      if (runtime.monotonicMs() - restartedAtMs < CRASH_LOOP_MS)
+      if (runtime.monotonicMs() - restartedAtMs < CRASH_LOOP_MS && !this.#frozen.has(child))
         throw new DatabaseError('ServiceUnavailable', `${name} keeps ending`);
       logger.warn(`region ${region}: ${name} has ended; restarting it`);
       ({ child } = await this.#start(shard));

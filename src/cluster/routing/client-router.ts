@@ -54,6 +54,7 @@ export interface ClientRouterOptions {
   readonly runsApis: (address: string) => boolean;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
+  readonly hasOtherRegions: () => boolean;
 }
 
 type HttpApiName = 'sql' | 'table';
@@ -84,10 +85,14 @@ export class ClientRouter {
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
 
   constructor(options: ClientRouterOptions) {
-    const { runtime, region, isGone } = options;
+    const { runtime, region, isGone, hasOtherRegions } = options;
     this.#options = options;
     const gone = createRefusal(runtime, regionGone(region));
-    const down = createRegionDownRefusal(runtime, `No node serves the region '${region}' now.`);
+    const down = createRegionDownRefusal(
+      runtime,
+      `No node serves the region '${region}' now.`,
+      hasOtherRegions,
+    );
     this.#unavailable = { sql: (request) => (isGone() ? gone : down)(request), table: () => UNAVAILABLE };
     this.#timedOut = {
       sql: createRefusal(runtime, new DatabaseError('RequestTimeout', INTERRUPTED)),
@@ -180,6 +185,7 @@ export class ClientRouter {
         onData: (data, isText) =>
           shard()?.term || staysOpen(handler) ? handler.onData(data, isText) : client.close(),
         onStale: () => endStale(client, handler),
+        release: () => handler.release?.(),
         onClose: () => handler.onClose(),
       };
     });

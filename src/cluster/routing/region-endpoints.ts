@@ -1,4 +1,5 @@
 import { type AccountState, findRegion, type RegionEndpoint } from '../../account/index.ts';
+import type { HttpRequest } from '../../runtime/index.ts';
 import type { Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
 import type { SharedRegionOptions } from '../shard-options.ts';
@@ -42,5 +43,32 @@ export function regionEndpoints(
       leaderlessSinceMs.set(region, sinceMs);
       return nowMs - sinceMs >= TAKEOVER_MS;
     },
+  };
+}
+
+/**
+ * Whether a request was sent to the name of a region other than `own`, and that region serves again. Its load
+ * balancer sends NoSQL clients to other regions while it is down, and they keep their connections.
+ */
+export function standInTest(
+  own: string,
+  members: Members,
+  account: () => AccountState | undefined,
+  configured: readonly RegionEndpoint[],
+): (request: HttpRequest) => boolean {
+  const names = (endpoint: string | undefined, host: string) => `${endpoint}/`.includes(`//${host}/`);
+  const ownEndpoint = configured.find(({ name }) => name === own)?.endpoint;
+  let ownHost: unknown;
+  return ({ headers }) => {
+    if (headers.host === ownHost) return false;
+    const host = String(headers.host).replace(/:443$/, '');
+    if (!names(ownEndpoint, host))
+      return (
+        account()?.regions.some(
+          ({ name, origin }) => name !== own && names(members.leaderOf(origin, 0)?.endpoint, host),
+        ) === true
+      );
+    ownHost = headers.host;
+    return false;
   };
 }

@@ -14,6 +14,8 @@ import {
 
 export const TUNNEL_SERVICE = 'tunnel';
 const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5, stale: 6 } as const;
+/** After `Kind.stale`: the client may finish what it does. Release 0.3.0 ignores this byte. */
+const GENTLY = 1;
 const QUEUED_BYTES_MAX = 1 << 20;
 const POLL_MS = 10;
 /** How long the leader has to end a stale MongoDB connection. */
@@ -53,6 +55,7 @@ class TunnelEnd {
     if (kind === Kind.pause || kind === Kind.resume) this.#isPaused = kind === Kind.pause;
     else if (kind === Kind.signIn) this.client?.signIn?.();
     else if (kind === Kind.keepAlive) this.client?.keepAlive?.();
+    else if (kind === Kind.stale && frame[1] === GENTLY) this.handler?.release?.();
     else if (kind === Kind.stale) this.handler?.onStale?.();
     else this.handler?.onData(frame.subarray(1), kind === Kind.text);
   };
@@ -73,6 +76,7 @@ class TunnelEnd {
   readonly resume = (): void => this.#channel.send(Buffer.of(Kind.resume));
   readonly signIn = (): void => this.#channel.send(Buffer.of(Kind.signIn));
   readonly keepAlive = (): void => this.#channel.send(Buffer.of(Kind.keepAlive));
+  readonly release = (): void => this.#channel.send(Buffer.of(Kind.stale, GENTLY));
 
   /** Asks the leader to end the connection, and waits a while for that. */
   async handBack(): Promise<void> {
@@ -140,6 +144,7 @@ export function openTunnel(
         lingering ??= opened.then((tunnel) => tunnel?.end.handBack()).then(() => client.close());
       return lingering;
     },
+    release: () => void opened.then((tunnel) => tunnel?.end.release()),
     onData: (data, isText) => void opened.then((handler) => handler?.onData(data, isText)),
     onClose: () => void opened.then((handler) => handler?.onClose()),
   };

@@ -24,6 +24,7 @@ export function waitingConnection(
     onShutdown: () => handler?.onShutdown?.(),
     linger: () => handler?.linger?.(),
     retire: () => handler?.retire?.() === true,
+    release: () => handler?.release?.(),
     onClose() {
       isClosed = true;
       handler?.onClose();

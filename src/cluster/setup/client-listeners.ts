@@ -22,12 +22,14 @@ import { createScriptPool } from '../../script/index.ts';
 import { tenantPorts, withProbes } from '../../server/index.ts';
 import type { AccountNode } from '../account-node.ts';
 import type { OpenTenantFront } from '../tenants/tenant-nodes.ts';
+import type { Drain } from './drain.ts';
 
 export interface ClientListenOptions
   extends Omit<ApiListenOptions, 'ports'>,
     Pick<StartOptions, 'port' | 'apis'> {
   readonly runtime: Runtime;
   readonly logger: Logger;
+  readonly drain: Drain;
   /** The PEM text that clients have to trust. */
   readonly trusted: () => string;
   /**
@@ -54,20 +56,21 @@ export async function listenForClients(
   node: () => AccountNode | undefined,
   isWarm?: () => boolean,
 ): Promise<ClientListeners> {
-  const { runtime, host, port, tls, fastPath, proxies, trusted } = options;
+  const { runtime, host, port, tls, fastPath, proxies, trusted, drain } = options;
   const starting = createRefusal(runtime, new DatabaseError('ServiceUnavailable', 'The node is starting.'));
   const isReady = (): boolean => node()?.isReady === true;
   const probes = {
     trusted,
     isWarm,
     isReady,
+    isStopping: () => drain.hasBegun,
     isWritable: () => node()?.probeWritable() === true,
   };
   const handle: HttpHandler = (request) => {
     const serving = node();
     const response = (serving?.router.handle ?? starting)(unproxied(request));
-    if (!serving?.writesElsewhere) return response;
-    return response instanceof Promise ? response.then(closeIfRefused) : closeIfRefused(response);
+    if (drain.hasBegun || serving?.standsInForLiveRegion(request)) return then(response, asLast);
+    return serving?.writesElsewhere ? then(response, closeIfRefused) : response;
   };
   const sql = await listenSql(options, {
     host,
@@ -79,11 +82,23 @@ export async function listenForClients(
     refuse: createHttpRefusal(runtime),
   });
   const opened: Pick<ApiListeners, 'close'>[] = [sql];
-  const close = async () => void (await Promise.all(opened.map((one) => one.close())));
-  const listen = async (ports: readonly ApiPort[], target: 'apis' | 'globalApis'): Promise<ApiListeners> => {
+  const release = (): void => {
+    apis.release();
+    global.release();
+    // Other nodes have passed connections on to this one.
+    for (const { term } of node()?.shards.values() ?? []) term?.local.apis?.release();
+  };
+  const close = async (): Promise<void> => {
+    drain.releases.delete(release);
+    await Promise.all(opened.map((one) => one.close()));
+  };
+  const listen = async (ports: readonly ApiPort[], target: 'apis' | 'globalApis') => {
     try {
       const onUnserved = (kind: UnservedKind | undefined) => node()?.unserved.count(kind);
-      const listeners = await listenApis({ ...options, ports }, () => node()?.router[target](), onUnserved);
+      const amend = (response: HttpResponse) =>
+        drain.hasBegun ? asLast(response) : node()?.writesElsewhere ? closeIfRefused(response) : response;
+      const own = { ...options, ports };
+      const listeners = await listenApis(own, () => node()?.router[target](), { onUnserved, amend });
       opened.push(listeners);
       return listeners;
     } catch (error) {
@@ -93,6 +108,7 @@ export async function listenForClients(
   };
   const apis = await listen(options.apis, 'apis');
   const global = await listen(globalPorts(options), 'globalApis');
+  drain.releases.add(release);
   const onRouteChange = (): void => {
     apis.dropStale();
     global.dropStale();
@@ -101,9 +117,17 @@ export async function listenForClients(
   return { port: sql.port, apiPorts: apis.ports, globalCassandraPort, onRouteChange, close };
 }
 
+function then(answer: ReturnType<HttpHandler>, amend: (response: HttpResponse) => HttpResponse) {
+  return answer instanceof Promise ? answer.then(amend) : amend(answer);
+}
+
+function asLast(response: HttpResponse): HttpResponse {
+  return { ...response, isLast: true };
+}
+
 /** After 403 a client may fall back to the global name. It must connect anew to reach the write region. */
 function closeIfRefused(response: HttpResponse): HttpResponse {
-  return response.status === 403 ? { ...response, isLast: true } : response;
+  return response.status === 403 ? asLast(response) : response;
 }
 
 /** The port is the only sign that a Cassandra driver has connected by the global name. */

@@ -41,7 +41,7 @@ export interface ClusterDescription {
   readonly endpoints: readonly RegionEndpoint[];
   /** After an import: the regions as `--region` spelled them. They name the files. */
   readonly regionSpellings?: readonly string[];
-  /** Further host names that every region's certificate is valid for, besides the host of its endpoint. */
+  /** Further host names that every region's certificate is valid for, besides the hosts of the endpoints. */
   readonly tlsNames?: readonly string[] | undefined;
   /** The first account state, where a node keeps the directory on its own disk. */
   readonly account?: AccountState;
@@ -108,11 +108,13 @@ export async function writeCredentials(
     const name = spellingAmong(cluster.regionSpellings ?? [], region ?? ADMIN);
     files.set(credentialsPath(folder, name), `${JSON.stringify(credentials, undefined, 2)}\n`);
   };
-  for (const { name, endpoint } of cluster.endpoints) {
-    const host = new URL(endpoint).hostname.replace(/^\[|\]$/g, '');
-    const hosts = [...new Set([NODE_TLS_NAME, 'localhost', host, ...(cluster.tlsNames ?? [])])];
+  // A region's nodes also answer at the names of the others, while those are down.
+  const regional = cluster.endpoints.map(({ endpoint }) =>
+    new URL(endpoint).hostname.replace(/^\[|\]$/g, ''),
+  );
+  const hosts = [...new Set([NODE_TLS_NAME, 'localhost', ...regional, ...(cluster.tlsNames ?? [])])];
+  for (const { name } of cluster.endpoints)
     add(name, await createClusterCertificate({ hosts, nowMs, authority }));
-  }
   add(undefined, admin);
   await disk.makeDirectory(folder, 'owner');
   for (const [path, text] of files)

@@ -35,6 +35,7 @@ import {
   tenantFronts,
 } from './client-listeners.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
+import { Drain } from './drain.ts';
 import { watchEngine } from './engine-watch.ts';
 import { directoryHome, type HomeContext } from './homes.ts';
 import { openNodeCertificates } from './node-certificates.ts';
@@ -46,6 +47,8 @@ type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
 export interface RunningNode {
   /** Resolves with the fields of the ready line when the node first serves clients. */
   readonly ready: Promise<{ endpoint: string; management: string; region: string; address: string }>;
+  /** Moves its clients to other nodes, within three seconds. Call `close` next. */
+  drain(): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -79,6 +82,7 @@ export async function startNode(given: NodeFlags, writeLog: (line: string) => vo
   const { proxies } = flags;
   const listening = {
     ...context,
+    drain: new Drain(),
     port,
     apis: flags.start.apis,
     globalCassandra: flags.values.globalCassandraPort,
@@ -89,11 +93,8 @@ export async function startNode(given: NodeFlags, writeLog: (line: string) => vo
     proxies,
     reserved: [port, managementPort, portOf(address)],
   };
-  const clients = await listenForClients(
-    listening,
-    () => opened?.main,
-    () => opened?.warmUp.isOver() === true,
-  );
+  const isWarm = () => opened?.warmUp.isOver() === true;
+  const clients = await listenForClients(listening, () => opened?.main, isWarm);
   const reserve = new DiskReserve(disk, context.data);
   await reserve.spend('start');
   const { log, logDurability, managementHost } = flags.values;
@@ -133,6 +134,7 @@ export async function startNode(given: NodeFlags, writeLog: (line: string) => vo
   };
   return {
     ready: awaitReady(),
+    drain: () => listening.drain.run(runtime),
     async close() {
       stopWatching();
       await Promise.all([context.encryption.close(), context.telemetry?.close()]);

@@ -17,6 +17,8 @@ export interface SessionWaitOptions {
   /** Undefined in the layer that serves forwarded requests, which are never forwarded again. */
   readonly forwarder: Forwarder | undefined;
   readonly gate: LevelGate;
+  /** Whether this region has a live replication session with that one. */
+  readonly isConnected: (region: string) => boolean;
   /** How long a read waits for replication before each attempt to forward it, in milliseconds. */
   readonly sessionTimeoutMs: number;
   /** How long after its arrival a request stops waiting for its session token, in milliseconds. */
@@ -47,8 +49,8 @@ const NO_ANSWER: readonly ErrorCode[] = [
 ];
 
 /**
- * Races replication against forwarding until the deadline. Clients drop their session token when a request is
- * refused, so only writes that are lost for good are a reason to give up earlier.
+ * Races replication against forwarding until the deadline. Most clients drop their session token when a
+ * request is refused, so for them only writes that are lost for good are a reason to give up earlier.
  */
 export async function awaitSession(options: SessionWaitOptions, wait: SessionWait): Promise<SessionOutcome> {
   const { runtime, gate, sessionTimeoutMs } = options;
@@ -57,6 +59,11 @@ export async function awaitSession(options: SessionWaitOptions, wait: SessionWai
   if (isLost()) return false;
   const covering = partition.durable.covering(demand);
   if (covering === undefined) return true;
+  const isHopeless = () => wait.request.movesWithSession === true && isCutOff(options, wait);
+  if (isHopeless()) {
+    covering.cancel();
+    return false;
+  }
 
   const leftMs = timeLeft(options, wait.request);
   // A short deadline still leaves half of its time for forwarding.
@@ -67,7 +74,7 @@ export async function awaitSession(options: SessionWaitOptions, wait: SessionWai
   const keepForwarding = async () => {
     do {
       await elapse(pauseMs);
-      if (isLost()) break;
+      if (isLost() || isHopeless()) break;
       const answer = await forward(options, wait, () => isOver);
       if (answer !== undefined) return answer;
     } while (!isOver && wait.isOptional !== true);
@@ -81,6 +88,12 @@ export async function awaitSession(options: SessionWaitOptions, wait: SessionWai
     covering.cancel();
     for (const cancel of timers) cancel();
   }
+}
+
+/** Whether the region lacks writes of the demand, and reaches no other region. */
+function isCutOff({ directory, region, isConnected }: SessionWaitOptions, wait: SessionWait): boolean {
+  if (wait.partition.vector.coversAll(wait.demand)) return false;
+  return !directory.state.regions.some(({ name }) => name !== region && isConnected(name));
 }
 
 function timeLeft(options: SessionWaitOptions, { requestedAtMs }: RequestContext): number {

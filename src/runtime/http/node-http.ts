@@ -7,6 +7,7 @@ import {
 } from 'node:http';
 import type { AddressInfo, Socket } from 'node:net';
 import type { TLSSocket, Server as TlsServer } from 'node:tls';
+import { followsStall, unlessAbandoned } from '../net/abandoned-input.ts';
 import {
   anonymousOf,
   LARGE_REQUEST_BYTES,
@@ -285,6 +286,14 @@ class NodeHttpListener {
   }
 
   #handle(message: IncomingMessage, response: ServerResponse, body: Buffer): Promise<void> | undefined {
+    if (!followsStall()) return this.#run(message, response, body);
+    return new Promise((resolve) => {
+      const discard = () => resolve(void message.socket.destroy());
+      unlessAbandoned(message.socket, () => resolve(this.#run(message, response, body)), discard);
+    });
+  }
+
+  #run(message: IncomingMessage, response: ServerResponse, body: Buffer): Promise<void> | undefined {
     // After a refusal on this connection no response can be sent, so the request must not be executed.
     if (!message.socket.writable) return undefined;
     const request: HttpRequest = {

@@ -9,6 +9,7 @@
 
 import type { Socket } from 'node:net';
 import { soon } from '../clock/immediates.ts';
+import { followsStall, unlessAbandoned } from '../net/abandoned-input.ts';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from '../net/anonymous-connections.ts';
 import { openIntake } from '../net/large-requests.ts';
 import { clientAddress } from '../net/proxy-protocol.ts';
@@ -22,6 +23,7 @@ const SWEEP_MS = 5_000;
 /** Up to this body size, copying the body after the head is cheaper than two writes. */
 const ATTACHED_BYTES_MAX = 8_192;
 const NO_BODY = Buffer.alloc(0);
+const DROPPED: HttpResponse = { status: 503, headers: [], body: undefined, isDropped: true };
 
 export interface PlainConnectionsOptions
   extends Pick<HttpListenOptions, 'handler' | 'screen' | 'provesSignIn'> {
@@ -198,7 +200,7 @@ class PlainConnection {
     const body = bodyBytes === 0 ? NO_BODY : bytes.subarray(headBytes);
     const request: HttpRequest = { method, target, headers, body, secure: this.#isSecure, peer: this.#peer };
     this.#isAnswering = true;
-    this.#commons.afterReads(() => {
+    const run = (): void => {
       const answer =
         this.#anonymous?.hasLeft === false
           ? handleAnonymous(this.#commons, this.#anonymous, request)
@@ -206,7 +208,9 @@ class PlainConnection {
       // A rejection breaks the handler's contract, so it is left to end the process.
       if (answer instanceof Promise) void answer.then(this.#answer);
       else this.#answer(answer);
-    });
+    };
+    if (followsStall()) unlessAbandoned(this.#socket, run, () => this.#answer(DROPPED));
+    else this.#commons.afterReads(run);
   }
 
   readonly #answer = (answer: HttpResponse): void => {

@@ -15,7 +15,7 @@ async function echoServer(transport, resets = false) {
   const seen = { connections: [], bytes: 0, isFull: false, closed: 0 };
   const accept = (connection) => {
     seen.connections.push(connection);
-    connection.signIn();
+    if (!resets) connection.signIn();
     return {
       onData(data, isText) {
         seen.bytes += data.length;
@@ -56,14 +56,17 @@ test.each([
     await once(socket, 'data');
     return socket;
   };
-  const [closed, dropped] = [await open(), await open()];
+  const [closed, dropped, signedIn] = [await open(), await open(), await open()];
+  seen.connections[2].signIn();
+  seen.connections[2].close();
+  await once(signedIn, 'end');
   const events = Promise.all([once(closed, 'data'), once(closed, 'error')]);
   seen.connections[0].write('last');
   seen.connections[0].close();
   expect(await events).toMatchObject([[Buffer.from('last')], [{ code: 'ECONNRESET' }]]);
   const [[error]] = await Promise.all([once(dropped, 'error'), close()]);
   expect(error.code).toBe('ECONNRESET');
-  await expect.poll(() => seen.closed).toBe(2);
+  await expect.poll(() => seen.closed).toBe(3);
 });
 
 test('a client that does not read is not read from, and loses nothing', async () => {

@@ -61,7 +61,8 @@ function streamServer({
       write: (data) => socket.write(data),
       pause: () => socket.pause(),
       resume: () => socket.resume(),
-      end: () => (resets ? resetSoon(carrier) : socket.end()),
+      // A reset comes late, and the client would go on sending requests until then.
+      end: (hasSignedIn) => (resets && !hasSignedIn ? resetSoon(carrier) : socket.end()),
     };
     const connection = new SocketConnection(socket, framing, accept);
     socket.on('data', (data: Buffer) => connection.deliver(data, false));

@@ -55,6 +55,13 @@ export interface ConnectionHandler {
    * it refuses the next request without running it, and then closes the connection itself.
    */
   retire?(): boolean;
+  /** Whether no request is running, and the client would take a close now without an error. */
+  isIdle?(): boolean;
+  /**
+   * The server will stop soon, and a new connection would reach another one. The handler goes on serving, and
+   * closes the connection between two requests.
+   */
+  release?(): void;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

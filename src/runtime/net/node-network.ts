@@ -1,6 +1,7 @@
 import { createHmac } from 'node:crypto';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { assert, sameSecret } from '../../base/index.ts';
+import { followsStall, unlessAbandoned } from './abandoned-input.ts';
 import { processAnonymousConnections } from './anonymous-connections.ts';
 import type { Channel, Network } from './network.ts';
 
@@ -201,7 +202,14 @@ export class TcpChannel implements Channel {
     const handler = this.#onFrame;
     if (handler === undefined || !this.#isProven) return;
     // A socket without a `data` listener does not flow, so earlier input is still buffered in it.
-    this.#socket.on('data', (chunk: Buffer) => this.#receive(chunk, handler));
+    this.#socket.on('data', (chunk: Buffer) => {
+      if (!followsStall()) return this.#receive(chunk, handler);
+      unlessAbandoned(
+        this.#socket,
+        () => this.#receive(chunk, handler),
+        () => this.#socket.destroy(),
+      );
+    });
   }
 
   #receive(chunk: Buffer, handler: (frame: Buffer) => void): void {

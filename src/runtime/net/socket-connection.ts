@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { followsStall, unlessAbandoned } from './abandoned-input.ts';
 import { type AnonymousConnection, anonymousOf, LARGE_REQUEST_BYTES } from './anonymous-connections.ts';
 import type { AcceptConnection, Connection, ConnectionHandler } from './connection.ts';
 import { addressOfEnd } from './ipv6-loopback.ts';
@@ -10,7 +11,7 @@ export interface Framing {
   write(data: Uint8Array | string, onSent?: () => void): void;
   pause(): void;
   resume(): void;
-  end(): void;
+  end(hasSignedIn: boolean): void;
   /** The most input that the protocol holds before sign-in, if that is more than a small request. */
   readonly anonymousBytesMax?: number;
   readonly userAgent?: string | undefined;
@@ -35,6 +36,7 @@ export class SocketConnection implements Connection {
   /** Whether reading is paused because of the anonymous pool's limits. */
   #isHeld = false;
   #isClosed = false;
+  #hasSignedIn = false;
   /** Whether reading is paused because other large requests fill the memory budget. */
   #awaitsMemory = false;
   readonly #intake = openIntake(() => {
@@ -66,6 +68,16 @@ export class SocketConnection implements Connection {
   }
 
   deliver(data: Buffer, isText: boolean): void {
+    if (followsStall())
+      unlessAbandoned(
+        this.#socket,
+        () => this.#pass(data, isText),
+        () => this.close(),
+      );
+    else this.#pass(data, isText);
+  }
+
+  #pass(data: Buffer, isText: boolean): void {
     if (!this.#isClosed) this.#handler.onData(data, isText);
   }
 
@@ -94,6 +106,7 @@ export class SocketConnection implements Connection {
   }
 
   signIn(): void {
+    this.#hasSignedIn = true;
     this.#anonymous?.leave();
     this.regulate();
   }
@@ -119,7 +132,7 @@ export class SocketConnection implements Connection {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    this.#framing.end();
+    this.#framing.end(this.#hasSignedIn);
     // Unread input would turn the close into a reset, which can discard the last response.
     this.#framing.resume();
     const timer = setTimeout(() => this.#socket.destroy(), LINGER_MS).unref();

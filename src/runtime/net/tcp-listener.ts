@@ -12,7 +12,10 @@ export interface ListenAddress {
 }
 
 export interface TcpListenOptions extends ListenAddress {
-  /** The server ends its connections with a TCP reset, which clients see as an error, and not with a FIN. */
+  /**
+   * The server ends its connections with a TCP reset, which clients see as an error, and not with a FIN.
+   * A protocol's own close of a connection that has signed in is a FIN.
+   */
   readonly resets?: boolean;
 }
 
@@ -68,6 +71,8 @@ export async function listenTcp(
 export interface TcpProxy extends TcpListener {
   /** Drops the connections that lead to a former target. A connection also checks when it sends data. */
   dropStale(delayMs?: number): void;
+  /** Drops the connections to a target that has stopped answering. */
+  dropTo(port: number): void;
 }
 
 /** Returns a promise while clients must wait, because their target may be about to change. */
@@ -89,7 +94,7 @@ export async function listenTcpProxy(
   targetPort: (clientAddress: string) => number | undefined,
   onRefused?: (clientAddress: string) => void,
 ): Promise<TcpProxy> {
-  const checks = new Set<(delayMs: number) => void>();
+  const open = new Set<{ port: number; check(delayMs: number): void; drop(): void }>();
   const accept = (client: Socket): void => {
     const hold = address.hold?.();
     if (hold !== undefined) return void hold.then(() => client.destroyed || accept(client));
@@ -106,7 +111,8 @@ export async function listenTcpProxy(
     const upstream = connect({ host, port, noDelay: true, ...source });
     const drop = () => {
       dropSocket(client, address.resets);
-      upstream.destroy();
+      // A FIN would wait behind the input that a frozen target has no room for.
+      dropSocket(upstream, !upstream.connecting);
     };
     const keptUntilMs = performance.now() + (address.ageMsMin ?? 0);
     const check = (delayMs: number): void => {
@@ -115,7 +121,8 @@ export async function listenTcpProxy(
       if (waitMs > 0) setTimeout(check, waitMs, 0).unref();
       else drop();
     };
-    checks.add(check);
+    const connection = { port, check, drop };
+    open.add(connection);
     upstream.on('error', drop);
     client.on('data', () => {
       const hold = address.hold?.();
@@ -127,7 +134,7 @@ export async function listenTcpProxy(
       });
     });
     client.once('close', () => {
-      checks.delete(check);
+      open.delete(connection);
       upstream.destroySoon();
     });
     if (address.resets) upstream.once('end', () => resetSoon(client));
@@ -137,7 +144,10 @@ export async function listenTcpProxy(
   };
   const listener = await listenTcp(address, accept);
   const dropStale = (delayMs = 0): void => {
-    for (const check of checks) check(delayMs);
+    for (const { check } of open) check(delayMs);
   };
-  return { ...listener, dropStale };
+  const dropTo = (silent: number): void => {
+    for (const { port, drop } of open) if (port === silent) drop();
+  };
+  return { ...listener, dropStale, dropTo };
 }

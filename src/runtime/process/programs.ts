@@ -81,6 +81,29 @@ export function commandLineOf(pid: number, platform: NodeJS.Platform = process.p
   }
 }
 
+/**
+ * The CPU time of a process that sleeps or is stopped, in the system's own form. Undefined while it runs or
+ * waits for the disk, and where the system does not tell.
+ */
+export function restingCpuTimeOf(
+  pid: number,
+  platform: NodeJS.Platform = process.platform,
+): string | undefined {
+  try {
+    if (platform === 'linux') {
+      const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+        .replace(/^.*\) /s, '')
+        .split(' ');
+      return /^[STt]$/.test(fields[0] ?? '') ? fields.slice(11, 13).join() : undefined;
+    }
+    if (platform === 'win32') return undefined;
+    const line = execFileSync('ps', ['-o', 'state=', '-o', 'time=', '-p', `${pid}`], { stdio: 'pipe' });
+    return /^\s*[STI]\S*\s+(\S+)/.exec(String(line))?.[1];
+  } catch {
+    return undefined;
+  }
+}
+
 /** The first of these users that exists. */
 export function findUser(names: readonly string[]): SystemUser | undefined {
   for (const name of names) {

@@ -80,11 +80,9 @@ export class ApiEndpoints {
 
   async #openRegion(region: string, member: ServedRegion): Promise<void> {
     if (this.#regionListeners.has(region)) return;
-    const listeners = await listenApis(
-      this.listenOptionsOf(region),
-      () => member.apis,
-      (kind) => member.unserved.count(kind),
-    );
+    const listeners = await listenApis(this.listenOptionsOf(region), () => member.apis, {
+      onUnserved: (kind) => member.unserved.count(kind),
+    });
     this.#regionListeners.set(region, listeners);
     this.setPorts(region, listeners.ports);
   }
@@ -98,12 +96,10 @@ export class ApiEndpoints {
   /** Opens the global ports in front of the regions of this process. */
   async openGlobal(deployment: Pick<LocalDeployment, 'route' | 'foremost'>): Promise<void> {
     const { route } = deployment;
-    const listeners = await listenApis(
-      this.#global,
-      () => deployment.foremost().apis,
-      (kind) => deployment.foremost().unserved.count(kind),
-      () => route.hold,
-    );
+    const listeners = await listenApis(this.#global, () => deployment.foremost().apis, {
+      onUnserved: (kind) => deployment.foremost().unserved.count(kind),
+      hold: () => route.hold,
+    });
     this.#follow(listeners, route);
   }
 

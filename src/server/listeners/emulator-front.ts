@@ -24,16 +24,18 @@ type Probes = Pick<EmulatorFrontOptions, 'isReady' | 'trusted'> & {
   /** Only a cluster's node has `GET /warm` and `GET /writable`. */
   readonly isWarm?: (() => boolean) | undefined;
   readonly isWritable?: (() => boolean) | undefined;
+  /** Fails every probe, whichever of them a load balancer uses. */
+  readonly isStopping?: () => boolean;
 };
 
 /** Adds only the health probes and the certificate. */
 export function withProbes(handle: HttpHandler, options: Probes): HttpHandler {
-  const { isWarm, isWritable, trusted } = options;
+  const { isWarm, isWritable } = options;
   return (request) => {
     if (request.method !== 'GET') return handle(request);
     const name = NODE_PROBE.exec(request.target)?.[1];
     const isReady = name === 'warm' ? isWarm : isWritable;
-    if (name !== undefined && isReady !== undefined) return answerProbe(name, { isReady, trusted });
+    if (name !== undefined && isReady !== undefined) return answerProbe(name, { ...options, isReady });
     const probe = PROBE.exec(request.target)?.[1];
     return probe === undefined ? handle(request) : answerProbe(probe, options);
   };
@@ -77,8 +79,9 @@ function consoleAddress(
   return `${protocol}//${hostname}:${port}/`;
 }
 
-function answerProbe(probe: string, { isReady, trusted }: Probes): HttpResponse {
+function answerProbe(probe: string, { isReady, isStopping, trusted }: Probes): HttpResponse {
   const headers = ['content-type', 'application/json'];
+  if (isStopping?.()) return { status: 503, headers, body: '{"status":"stopping"}' };
   if (probe !== 'alive' && !isReady()) return { status: 503, headers, body: '{"status":"starting"}' };
   if (!probe.endsWith('.pem')) return { status: 200, headers, body: JSON.stringify({ status: probe }) };
   return { status: 200, headers: ['content-type', 'application/x-pem-file'], body: trusted() };

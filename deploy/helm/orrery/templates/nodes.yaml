@@ -104,11 +104,19 @@ spec:
           # it then keeps passing: a node without a leader must stay reachable, to send clients to the next region.
           readinessProbe:
             httpGet: { path: /warm, port: 8081 }
-            periodSeconds: 2
+            periodSeconds: 1
+            failureThreshold: 2
+          startupProbe:
+            httpGet: { path: /alive, port: 8081 }
+            periodSeconds: 1
+            failureThreshold: 120
+          # A frozen node holds its clients' connections until it is killed, and cannot act on SIGTERM.
           livenessProbe:
             httpGet: { path: /alive, port: 8081 }
-            timeoutSeconds: 5
-            failureThreshold: 6
+            periodSeconds: 1
+            timeoutSeconds: 2
+            failureThreshold: 2
+            terminationGracePeriodSeconds: 1
           resources: {{ toJson .Values.resources }}
           securityContext:
             allowPrivilegeEscalation: false

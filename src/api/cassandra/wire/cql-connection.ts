@@ -93,6 +93,11 @@ export class CqlConnection implements ConnectionHandler {
     return this.#lingering;
   }
 
+  isIdle(): boolean {
+    const { count, bytes } = this.#inFlight;
+    return this.#conversation.isAuthenticated && count + bytes === 0 && this.#setupLeftMs <= 0;
+  }
+
   get #setupLeftMs(): number {
     return this.#setupEndMs === undefined ? 0 : this.#setupEndMs - this.#node.context.runtime.monotonicMs();
   }

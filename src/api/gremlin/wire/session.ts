@@ -86,6 +86,10 @@ export class Session implements ConnectionHandler {
     for (const { budget } of this.#running) budget.isCancelled = true;
   }
 
+  isIdle(): boolean {
+    return this.#running.size + this.#waiting.length === 0;
+  }
+
   /** Sets the reply's format, and returns the message's body. */
   #open(message: Message, reply: Reply): Buffer {
     const { mimeType, body, format } = unwrap(message);
@@ -182,7 +186,7 @@ export class Session implements ConnectionHandler {
     if (execution.isReplyLost) this.#connection.close();
     // The protocol cannot redirect. A client of a cluster's global name finds the new write region by
     // reconnecting.
-    if (this.#hasSteppedDown && this.#running.size + this.#waiting.length === 0) this.#connection.close();
+    if (this.#hasSteppedDown && this.isIdle()) this.#connection.close();
   }
 
   async #forward(message: Message, grant: Grant, execution: Execution): Promise<boolean> {

@@ -24,6 +24,8 @@ import { UnacknowledgedWrites } from './unacknowledged-writes.ts';
 const BACKLOG_BYTES_MAX = 64 << 10;
 const SHUTDOWN_DELAY_MS = 100;
 
+const isRetryableWrite = (command: Doc): boolean => command.has('txnNumber') && !command.has('autocommit');
+
 /** Splits a byte stream into messages and runs their commands one at a time. */
 export class WireConnection implements ConnectionHandler {
   readonly #services: Services;
@@ -39,6 +41,10 @@ export class WireConnection implements ConnectionHandler {
   #isShuttingDown = false;
   #isRetired = false;
   #hasSignedIn = false;
+  #isMonitor = false;
+  #isReleased = false;
+  /** Whether the last command was a retryable write. */
+  #wasRetryable = false;
   /** An injected fault closes the connection in place of the running command's reply. */
   #isReplyLost = false;
   /** Whether the region took writes when a command of this connection arrived. */
@@ -91,6 +97,21 @@ export class WireConnection implements ConnectionHandler {
     return this.#isRetired;
   }
 
+  /**
+   * From now on a retryable write gets the error that moves its driver. Other commands still run, because no
+   * driver would repeat them all. A driver also replaces its connections when it loses that of its monitor.
+   * If that came last, it could fail a write's only retry.
+   */
+  release(): void {
+    this.#isReleased = true;
+    if (this.#isMonitor) this.#connection.close();
+  }
+
+  /** After a retryable write the next is likely, and a close must not meet it: see `onShutdown`. */
+  isIdle(): boolean {
+    return this.#hasSignedIn && !this.#isBusy && this.#bufferedBytes === 0 && !this.#wasRetryable;
+  }
+
   /** Answers with the error after which a driver replaces its connections, and closes this one. */
   #refuse(frame: Frame, command: Doc, codeName: 'HostUnreachable' | 'ShutdownInProgress'): void {
     const error = new MongoError(codeName, 'The region no longer serves this connection');
@@ -110,7 +131,8 @@ export class WireConnection implements ConnectionHandler {
     this.#isBusy = true;
     try {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
-        if (this.#isRetired) return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
+        if (this.#isRetired || (this.#isReleased && isRetryableWrite(readCommand(frame))))
+          return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);
         if (this.#isReplyLost) return this.#connection.close();
         if (!frame.wantsReply || reply === undefined) continue;
@@ -136,6 +158,7 @@ export class WireConnection implements ConnectionHandler {
   async #streamHello(frame: Frame, first: Doc): Promise<Doc> {
     const command = first.has('topologyVersion') ? readCommand(frame) : undefined;
     let reply = first;
+    this.#isMonitor ||= command?.has('topologyVersion') === true;
     while (command?.get('topologyVersion')) {
       const version = reply.get('topologyVersion');
       // This also waits while the region is paused, so that the monitor notices the silence.
@@ -169,6 +192,7 @@ export class WireConnection implements ConnectionHandler {
       const reading = readCommandInTurns(frame, this.#services);
       const command = reading instanceof Promise ? await reading : reading;
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
+      this.#wasRetryable = isRetryableWrite(command);
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
       return await this.#unacknowledged.schedule(request, frame.wantsReply, () => this.#runCommand(request));

@@ -9,6 +9,7 @@ import {
 } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
 import { isBriefOutage, retriedAs } from '../http/brief-outages.ts';
@@ -74,6 +75,12 @@ function scopeOf({ request, route, service, startedMs }: Exchange): Mutable<Bulk
   throw new DatabaseError('PartitionKeyRangeGone', `The partition key range '${rangeId}' is gone.`);
 }
 
+function lacksSession(outcome: Outcome | undefined): outcome is Extract<Outcome, { error: unknown }> {
+  return (
+    typeof outcome === 'object' && 'error' in outcome && outcome.error.code === 'ReadSessionNotAvailable'
+  );
+}
+
 function bulkResponse(
   exchange: Exchange,
   operations: readonly BatchOperation[],
@@ -84,6 +91,9 @@ function bulkResponse(
   if (outcomes.length === 1 && typeof only === 'object' && 'error' in only) {
     if (only.error.code === 'RequestEntityTooLarge') throw only.error;
   }
+  // Inside a bulk response, 404/1002 would reach the application as a missing item.
+  if (clientOf(exchange.request).movesWithSession && lacksSession(only) && outcomes.every(lacksSession))
+    throw only.error;
   const results = outcomes.map(resultOf);
   exchange.batch = operations;
   exchange.failedStatuses = failedStatusesOf(results);

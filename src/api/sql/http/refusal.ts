@@ -1,5 +1,6 @@
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../../../runtime/index.ts';
+import { clientOf } from '../../protocol/index.ts';
 import { ActivityIds } from './activity-ids.ts';
 import { failureResponse, refusalResponse } from './failure.ts';
 import { isReadOnly } from './request-kind.ts';
@@ -13,9 +14,19 @@ export function createRefusal(runtime: Runtime, error: DatabaseError): Refusal {
     failureResponse({ activityId: activityIds.next(), target: request.target }, redirecting(request, error));
 }
 
-/** Answers the requests that never reached a region because it is down. Clients retry them elsewhere. */
-export function createRegionDownRefusal(runtime: Runtime, message: string): Refusal {
-  return createRefusal(runtime, new DatabaseError('RegionDown', message));
+/**
+ * Answers the requests that never reached a region because it is down. Clients retry them elsewhere. After a
+ * 503 the .NET client would return with its last attempt, and so keep a session token that died with the
+ * region.
+ */
+export function createRegionDownRefusal(
+  runtime: Runtime,
+  message: string,
+  hasOtherRegions: () => boolean = () => false,
+): Refusal {
+  const down = createRefusal(runtime, new DatabaseError('RegionDown', message));
+  const gone = createRefusal(runtime, new DatabaseError('RegionGone', message));
+  return (request) => (clientOf(request).movesWithSession && hasOtherRegions() ? gone : down)(request);
 }
 
 /**

@@ -51,7 +51,10 @@ const LEVELS: ReadonlyMap<string, ConsistencyLevel> = new Map([
 export function addContext(request: HttpRequest, context: Mutable<RequestContext>): void {
   const { headers } = request;
   const token = headers['x-ms-session-token'];
-  if (typeof token === 'string' && token !== '') context.sessionToken = token;
+  if (typeof token === 'string' && token !== '') {
+    context.sessionToken = token;
+    if (clientOf(request).movesWithSession) context.movesWithSession = true;
+  }
   const consistency = headers['x-ms-consistency-level'];
   if (typeof consistency === 'string' && consistency !== '')
     context.consistency = consistencyLevel(consistency);

@@ -1,0 +1,104 @@
+/**
+ * Measures what each event of outages/events.ts costs default clients, and prints the table of
+ * docs/operating/cluster-failures.md. `OUTAGES` has the names of events and set-ups; without any, all run.
+ */
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { awaitHealth, EVENTS } from './outages/events.ts';
+import { startHaproxySetUp } from './outages/haproxy-set-up.ts';
+import { commandsOf } from './outages/load-process.ts';
+import { startLocalSetUp } from './outages/local-set-up.ts';
+import { startReplicaSet } from './outages/replica-set.ts';
+
+const SET_UPS = {
+  'cluster-up': startLocalSetUp,
+  haproxy: startHaproxySetUp,
+  mongod: startReplicaSet,
+};
+/** The Node.js driver of Cassandra has one connection, and refuses requests while it opens the next. */
+const UNSENT = 'All host(s) tried for query failed';
+
+const words = process.env.OUTAGES?.match(/\S+/g) ?? [];
+const unknown = words.filter((word) => !(word in SET_UPS || word in EVENTS));
+if (unknown.length > 0)
+  throw new Error(`${unknown} is not one of ${Object.keys({ ...SET_UPS, ...EVENTS }).join(', ')}`);
+
+function chosenOf(table: object): string[] {
+  const names = Object.keys(table);
+  return names.some((name) => words.includes(name)) ? names.filter((name) => words.includes(name)) : names;
+}
+
+const seconds = (ms: number) => (ms / 1000).toFixed(1);
+/** By set-up and event. */
+const results = {};
+
+function lineOf(api: string, { writes, lost, doubled, errors, writePauseMs, readPauseMs }): string {
+  const pauses = `writes pause ${seconds(writePauseMs)} s, reads ${seconds(readPauseMs)} s`;
+  const failed = `${errors.length} errors ${[...new Set(errors)].join(', ')}`;
+  return `  ${api.padEnd(9)} ${pauses}; ${writes} writes, ${lost} lost, ${doubled} doubled; ${failed}\n`;
+}
+
+function cellOf(result): string {
+  if (result === undefined) return '';
+  return `${seconds(result.writePauseMs)} / ${seconds(result.readPauseMs)}${result.errors.length > 0 ? ' *' : ''}`;
+}
+
+function tableOf(setUp: string): string {
+  const apis = Object.keys(Object.values(results[setUp])[0] ?? {});
+  const rows = Object.entries(results[setUp]).map(([event, byApi]) => [
+    EVENTS[event].title,
+    ...apis.map((api) => cellOf(byApi[api])),
+  ]);
+  const lines = [[setUp, ...apis], ['---', ...apis.map(() => '--:')], ...rows];
+  return lines.map((cells) => `| ${cells.join(' | ')} |\n`).join('');
+}
+
+afterAll(() => {
+  const legend = 'The longest pause of writes / of reads, in seconds. A star means errors.';
+  process.stdout.write(`\n${legend}\n\n${Object.keys(results).map(tableOf).join('\n')}\n`);
+});
+
+// Each set-up mostly waits, so they run side by side.
+describe.concurrent.each(chosenOf(SET_UPS))('%s', (name) => {
+  const isMongod = name === 'mongod';
+  const events = chosenOf(EVENTS).filter((event) => !isMongod || EVENTS[event].mongod);
+  const closers = [];
+  let setUp: Awaited<ReturnType<typeof startLocalSetUp>>;
+  let load: ReturnType<typeof commandsOf>;
+  let passed = 0;
+  if (events.length === 0) return test.skip('has none of these events');
+
+  beforeAll(async () => {
+    results[name] = {};
+    setUp = await SET_UPS[name]((close) => closers.push(close));
+    const clients = setUp.spawnLoad();
+    closers.push(() => clients.stdin.end());
+    if (!isMongod) await setUp.manage('PATCH', '/account', { rateLimit: false, balancing: false });
+    load = commandsOf(clients);
+    await load('create', setUp.account);
+  });
+  afterAll(async () => {
+    for (const close of closers.reverse()) await close({ keepsFiles: passed < events.length });
+  });
+
+  test.for(events)('%s', { concurrent: false }, async (id) => {
+    const event = EVENTS[id];
+    const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
+    await recover(event);
+    if (!isMongod) await event.prepare?.(setUp);
+    await load('begin');
+    try {
+      await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'));
+      await recover();
+      await load('progress');
+    } finally {
+      results[name][id] = await load('end');
+      const lines = Object.entries(results[name][id]).map(([api, result]) => lineOf(api, result));
+      process.stdout.write(`${name}, ${id}:\n${lines.join('')}`);
+    }
+    for (const [api, { lost, doubled, errors }] of isMongod ? [] : Object.entries(results[name][id])) {
+      const unplanned = event.isPlanned ? errors.filter((error) => error !== UNSENT) : [];
+      expect({ lost, doubled, errors: unplanned }, api).toEqual({ lost: 0, doubled: 0, errors: [] });
+    }
+    passed++;
+  });
+});

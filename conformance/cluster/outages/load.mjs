@@ -1,0 +1,133 @@
+/**
+ * The clients' process. It reads commands as lines of JSON, and answers each with one line.
+ *
+ * Each API has a client that writes and one that reads. A client visits `KEYS` partition keys in turn, and stays
+ * at a key until a request succeeds. So its longest pause is that of the slowest shard.
+ */
+import { createInterface } from 'node:readline';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { CLIENTS } from './clients.mjs';
+
+const KEYS = 8;
+const THINK_MS = 200;
+const PROGRESS_MS_MAX = 70_000;
+/** How long an acknowledged write may take to arrive from a region that has returned. */
+const REPLICATION_MS_MAX = 20_000;
+
+let account;
+let apis;
+let round = 0;
+let lanes = [];
+let keys = [];
+
+// docs/apis/cassandra.md asks this of applications.
+process.on('unhandledRejection', (error) => {
+  if (!/Cannot read properties of null.*control-connection\.js/s.test(error?.stack)) throw error;
+});
+
+/** One client's loop, and its ledger. */
+class Lane {
+  successes = 0;
+  longestPauseMs = 0;
+  acknowledged = [];
+  errors = [];
+  isOver = false;
+
+  constructor(api, kind) {
+    Object.assign(this, { api, kind, client: CLIENTS[api](account) });
+  }
+
+  async run() {
+    for (let n = 0, lastMs; !this.isOver; n++, await sleep(THINK_MS)) {
+      const error = await this.client[this.kind](keys[this.successes % KEYS], `w${n}`).then(
+        () => undefined,
+        (reason) => reason,
+      );
+      // The first round through the keys opens connections and loads code.
+      if (this.successes >= KEYS)
+        this.longestPauseMs = Math.max(this.longestPauseMs, performance.now() - lastMs - THINK_MS);
+      if (error === undefined) {
+        this.acknowledged.push(`w${n}`);
+        this.successes++;
+        lastMs = performance.now();
+      } else {
+        this.errors.push(String(error.statusCode ?? error.code ?? error.message.split(/[.:]/)[0]));
+        this.lastError = error;
+      }
+    }
+  }
+
+  async audit() {
+    const counts = new Map();
+    for (const [id, count] of (await Promise.all(keys.map(this.client.counts))).flat())
+      counts.set(id, (counts.get(id) ?? 0) + count);
+    const lost = this.acknowledged.filter((id) => !counts.has(id)).length;
+    return { lost, doubled: [...counts.values()].filter((count) => count > 1).length };
+  }
+}
+
+async function resultOf(api) {
+  const [writer, reader] = lanes.filter((lane) => lane.api === api);
+  let audit;
+  for (const endMs = performance.now() + REPLICATION_MS_MAX; performance.now() < endMs; await sleep(250)) {
+    audit = await writer.audit().catch((error) => ({ lost: error.message }));
+    if (audit.lost === 0) break;
+  }
+  return {
+    ...audit,
+    writes: writer.acknowledged.length,
+    writePauseMs: writer.longestPauseMs,
+    readPauseMs: reader.longestPauseMs,
+    errors: [...writer.errors, ...reader.errors],
+  };
+}
+
+const COMMANDS = {
+  async create(given) {
+    account = given;
+    apis = account.isMongod ? ['MongoDB'] : Object.keys(CLIENTS);
+    for (const client of apis.map((api) => CLIENTS[api](account))) {
+      await client.create();
+      await client.close();
+    }
+  },
+
+  /** New clients have no back-off from an earlier event. */
+  async begin() {
+    round++;
+    keys = Array.from({ length: KEYS }, (_, n) => `key-${round}-${n}`);
+    lanes = apis.flatMap((api) => [new Lane(api, 'write'), new Lane(api, 'read')]);
+    const writers = lanes.filter(({ kind, client }) => kind === 'write' && client.seed);
+    await Promise.all(writers.flatMap(({ client }) => keys.map(client.seed)));
+    for (const lane of lanes) lane.running = lane.run();
+    await COMMANDS.progress();
+  },
+
+  /** Waits until every client has succeeded at every key once more. */
+  async progress() {
+    const goals = lanes.map(({ successes }) => successes + KEYS + 1);
+    const stuck = () => lanes.filter(({ successes }, at) => successes < goals[at]);
+    const endMs = performance.now() + PROGRESS_MS_MAX;
+    while (stuck().length > 0 && performance.now() < endMs) await sleep(50);
+    const reasons = stuck().map(({ api, kind, lastError }) => `${api} cannot ${kind}: ${lastError?.message}`);
+    if (reasons.length > 0) throw new Error(reasons.join('\n'));
+  },
+
+  async end() {
+    for (const lane of lanes) lane.isOver = true;
+    await Promise.all(lanes.map(({ running }) => running));
+    const results = await Promise.all(apis.map(async (api) => [api, await resultOf(api)]));
+    await Promise.all(lanes.map(({ client }) => client.close()));
+    return Object.fromEntries(results);
+  },
+};
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const [name, argument] = JSON.parse(line);
+  const answer = await COMMANDS[name](argument).then(
+    (result) => ({ result }),
+    (error) => ({ error: error.stack }),
+  );
+  console.log(JSON.stringify(answer));
+}
+process.exit(0);
