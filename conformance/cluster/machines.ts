@@ -139,7 +139,7 @@ export class Machines {
   }
 
   /** Resolves when the unit has ended, unless the signal only pauses or resumes it. */
-  async signal(name: string, unit: string, signal: 'TERM' | 'KILL' | 'STOP' | 'CONT'): Promise<void> {
+  async signal(name: string, unit: string, signal: 'TERM' | 'INT' | 'KILL' | 'STOP' | 'CONT'): Promise<void> {
     const { child, exited } = this.#units.get(`${name} ${unit}`);
     await this.shell(name, `kill -${signal} $(cat /run/${unit}.pid)`);
     // nsenter stops itself when its child is stopped.

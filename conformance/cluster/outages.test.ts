@@ -57,8 +57,7 @@ afterAll(() => {
   process.stdout.write(`\n${legend}\n\n${Object.keys(results).map(tableOf).join('\n')}\n`);
 });
 
-// Each set-up mostly waits, so they run side by side.
-describe.concurrent.each(chosenOf(SET_UPS))('%s', (name) => {
+describe.each(chosenOf(SET_UPS))('%s', (name) => {
   const isMongod = name === 'mongod';
   const events = chosenOf(EVENTS).filter((event) => !isMongod || EVENTS[event].mongod);
   const closers = [];
@@ -80,14 +79,14 @@ describe.concurrent.each(chosenOf(SET_UPS))('%s', (name) => {
     for (const close of closers.reverse()) await close({ keepsFiles: passed < events.length });
   });
 
-  test.for(events)('%s', { concurrent: false }, async (id) => {
+  test.for(events)('%s', async (id) => {
     const event = EVENTS[id];
     const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
     await recover(event);
-    if (!isMongod) await event.prepare?.(setUp);
+    const prepared = isMongod ? undefined : await event.prepare?.(setUp);
     await load('begin');
     try {
-      await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'));
+      await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'), prepared);
       await recover();
       await load('progress');
     } finally {

@@ -45,7 +45,7 @@ import { RegionApiNodes } from './routing/api-nodes.ts';
 import { ClientRouter } from './routing/client-router.ts';
 import { Detour } from './routing/detour.ts';
 import { NodeShards } from './routing/node-shards.ts';
-import { PendingReads } from './routing/pending-reads.ts';
+import { PendingCalls } from './routing/pending-calls.ts';
 import { regionEndpoints, standInTest } from './routing/region-endpoints.ts';
 import { ReturnCheck } from './routing/return-check.ts';
 import { TUNNEL_SERVICE } from './routing/tunnel.ts';
@@ -74,7 +74,7 @@ export class AccountNode {
   readonly #held: HeldShards;
   readonly #return: ReturnCheck;
   readonly #detour: Detour;
-  readonly #reads = new PendingReads();
+  readonly #calls = new PendingCalls();
   readonly #routeLoop: Loop | undefined;
   #directory: Directory | undefined;
   /** The region to which the global Cassandra port leads, if this one takes no writes. */
@@ -147,7 +147,7 @@ export class AccountNode {
       faults,
       shards: this.shards,
       account: () => this.account,
-      reads: this.#reads,
+      calls: this.#calls,
       avoids: (shard) => this.#detour.avoids(shard),
     });
     const progress = this.#placement.status;
@@ -291,7 +291,7 @@ export class AccountNode {
       apiPorts: this.#options.apiPorts,
       unserved: this.unserved,
       detour: this.#detour,
-      reads: this.#reads,
+      calls: this.#calls,
       shard: () => this.#placement.front(),
       leader: () => this.#placement.firstLeader(),
       writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
@@ -325,7 +325,7 @@ export class AccountNode {
 
   #routeChanged(): void {
     this.#apiNodes.noteLeaders();
-    this.#reads.review();
+    this.#calls.review();
     this.#options.onRouteChange?.();
   }
 

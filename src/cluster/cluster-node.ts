@@ -89,8 +89,10 @@ export class ClusterNode {
   }
 
   /** Hands its roles to other nodes and stops. */
-  async close(): Promise<void> {
+  /** `linger` runs once the shards are handed over, while the node still turns calls away. */
+  async close(linger?: () => Promise<void>): Promise<void> {
     await Promise.all([this.main.stop(), this.tenants.stop(), this.#coordinator.close()]);
+    await linger?.();
     this.main.disconnect();
     await this.tenants.disconnect();
     await this.#listener.close();

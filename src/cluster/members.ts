@@ -94,6 +94,10 @@ export class Members {
     return leader?.lead.outage === 'lapse' ? undefined : leader?.member;
   }
 
+  isResigning(origin: Origin | undefined, shard: number): boolean {
+    return this.#allLeaders().get(`${origin}/${shard}`)?.lead.isResigning === true;
+  }
+
   /** Whether a leader in any region waits for a planned switchover of its log's database. */
   hasSwitchover(): boolean {
     for (const { lead } of this.#allLeaders().values()) if (lead.outage === 'switchover') return true;

@@ -26,7 +26,8 @@ import { AssertionError, assert } from '../base/index.ts';
 import { ShardRegion, withOwnRanges } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { createMemoryLog } from '../log/index.ts';
-import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
+import { type LocalRegion, RELEASE_MS, type RegionAddresses, regionDamage } from '../region/index.ts';
+import { waitUntil } from '../runtime/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { LeaseWatch, SWITCHOVER_MS } from './lease-watch.ts';
 import { isMisplaced } from './logs/log-groups.ts';
@@ -74,6 +75,7 @@ export class Shard {
   readonly #terms = new TermHistory();
   readonly #standby: StandbySlot;
   #term: ShardTerm | undefined;
+  #isResigning = false;
   #beganAtMs = 0;
   #watch: LeaseWatch | undefined;
   #endTerm: (failure?: unknown) => void = () => undefined;
@@ -150,9 +152,21 @@ export class Shard {
     if (wasLed && !this.#wasLed && this.#standby.isRunning) this.#loop.wake();
   }
 
-  /** Flushes, and releases the log to the other nodes. */
+  /** Whether the term is about to end by plan. New connections then go to another shard's APIs. */
+  get isResigning(): boolean {
+    return this.#isResigning;
+  }
+
+  /** Ends its clients' connections between two requests. Then flushes, and releases the log. */
   resign(): void {
-    this.#endTerm();
+    const [term, endTerm, { shared, members }] = [this.#term, this.#endTerm, this.#options];
+    if (term === undefined || this.#isResigning) return;
+    this.#isResigning = true;
+    members.announce();
+    const { local } = term;
+    local.apis?.release();
+    const isLeft = () => this.#term !== term || !(local.isAnswering || local.apis?.hasConnections);
+    void waitUntil(shared.runtime, isLeft, { pollMs: 20, timeoutMs: RELEASE_MS }).then(() => endTerm());
   }
 
   /** Pauses or resumes the region, as the injected faults say. */
@@ -290,6 +304,7 @@ export class Shard {
       // Report at once: the supervisor counts a region as running until its process has ended.
       this.#options.supervision?.onProblem(failure);
       this.#term = undefined;
+      this.#isResigning = false;
       this.#options.members.announce();
       this.#hasLostTerm = failure !== undefined;
       if (failure === undefined) {

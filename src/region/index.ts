@@ -33,6 +33,7 @@ export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';
 export type { PartsQuestion, ShardLinks } from './part-arrivals.ts';
 export { API_LOADERS, INTERPRETERS } from './protocols.ts';
+export { RELEASE_MS } from './quiet-close.ts';
 export { openRegion } from './region.ts';
 export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export {

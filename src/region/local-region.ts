@@ -63,6 +63,11 @@ export class LocalRegion {
     return this.#opener.current !== undefined && this.#gate.isAdmitted && !this.#gate.isPaused;
   }
 
+  /** Whether an HTTP request of a client is in flight. */
+  get isAnswering(): boolean {
+    return this.#gate.hasRequests || this.apis?.hasRequests === true;
+  }
+
   get apis(): RegionApis | undefined {
     return this.#opener.current?.apis;
   }
@@ -123,7 +128,7 @@ export class LocalRegion {
 
   status(): RegionStatus | undefined {
     if (this.#gate.isPaused || this.#opener.current === undefined) return undefined;
-    const isAnswering = this.#gate.hasRequests || this.apis?.hasRequests === true;
+    const { isAnswering } = this;
     const status = this.#opener.current.region.status();
     return { ...status, isServing: this.isServing, ...(isAnswering && { isAnswering }) };
   }

@@ -18,6 +18,8 @@ export interface QuietCloseOptions {
 const QUIET_MS = 10;
 /** How long to wait for a response that a pause follows. */
 const PATIENCE_MS = 1_000;
+/** A server gives its released connections this long to end. */
+export const RELEASE_MS = PATIENCE_MS + 500;
 
 export class QuietClose {
   readonly #options: QuietCloseOptions;

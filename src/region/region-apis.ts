@@ -86,6 +86,8 @@ const INTERRUPTED = odataError(
 const TTL_CHECK_MS = 5000;
 
 export class RegionApis {
+  /** From `release` until `close`: its connections end by themselves. */
+  isReleasing = false;
   readonly #options: RegionApisOptions;
   readonly #apis = new Map<ApiName, Api | Promise<void>>();
   readonly #connections = new Set<GatedConnection>();
@@ -244,13 +246,19 @@ export class RegionApis {
     return !this.#requests.isEmpty;
   }
 
+  get hasConnections(): boolean {
+    return this.#connections.size > 0;
+  }
+
   /** Ends the open connections, each between two requests. */
   release(): void {
+    this.isReleasing = true;
     for (const connection of this.#connections) connection.release();
   }
 
   /** Drops every connection and pending request. */
   close(): void {
+    this.isReleasing = false;
     this.#isClosed = true;
     this.#cancelTtlCheck?.();
     const delays = new Map([...this.#connections].map((connection) => [connection, connection.onShutdown()]));

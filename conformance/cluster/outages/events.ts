@@ -1,9 +1,19 @@
 /**
- * What happens to a cluster. An event's `strike` gets the set-up and `outlast`, which waits until every
- * client works again. It returns with everything restarted. `mongod` is the nearest event of a replica set.
+ * What happens to a cluster. An event's `strike` gets the set-up, `outlast`, which waits until every
+ * client works again, and the result of its `prepare`. It returns with everything restarted. `mongod` is the
+ * nearest event of a replica set.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { vi } from 'vitest';
+
+/** Those of clients.mjs. */
+const CONTAINERS = [
+  'outages/items',
+  'outagesm/items',
+  'outagesc/items',
+  'graphs/outages',
+  'TablesDB/outages',
+];
 
 const eventually = (work) => vi.waitFor(work, { timeout: 120_000, interval: 250 });
 const until = (what: string, holds) =>
@@ -28,13 +38,14 @@ const rolesOf = (setUp) =>
 export async function awaitHealth(setUp, { needsPlacement = false } = {}): Promise<void> {
   await rolesOf(setUp);
   for (const node of setUp.nodes) await until(`${node} to be ready`, () => setUp.passes(node, '/ready'));
-  await eventually(async () => {
-    const { nodes, shards } = await setUp.manage('GET', '/cluster');
-    const counts = nodes.map(({ isLive, leads }) => (isLive ? leads.length : Number.NaN));
-    const isLed = counts.reduce((sum, count) => sum + count) === 2 * shards;
-    if (!isLed || (needsPlacement && counts.some((count) => count !== shards / 2)))
-      throw new Error(`the nodes lead ${counts} of each region's ${shards} shards`);
-  });
+  await eventually(async () => demandLeaders(await setUp.manage('GET', '/cluster'), needsPlacement));
+}
+
+function demandLeaders({ nodes, shards }, needsPlacement: boolean): void {
+  const counts = nodes.map(({ isLive, leads }) => (isLive ? leads.length : 0));
+  const isLed = counts.reduce((sum, count) => sum + count) === 2 * shards;
+  if (!isLed || (needsPlacement && counts.some((count) => count !== shards / 2)))
+    throw new Error(`the nodes lead ${counts} of each region's ${shards} shards`);
 }
 
 const signalAll = (setUp, names, signal) => Promise.all(names.map((name) => setUp.signal(name, signal)));
@@ -100,6 +111,47 @@ export const EVENTS = {
     async strike(setUp) {
       await setUp.renewCertificates();
       await setUp.renewCertificates('--revoke');
+    },
+  },
+  'hand-over': {
+    title: 'A node hands over the shard that runs its APIs',
+    isPlanned: true,
+    needsPlacement: true,
+    /** A node that starts alone leads all shards, and runs its APIs in the first. */
+    async prepare(setUp) {
+      const { nodes } = await setUp.manage('GET', '/cluster');
+      const leadsFirst = (node) =>
+        nodes.find(({ address }) => address === setUp.addressOf(node)).leads.some(({ shard }) => shard === 0);
+      const [a, b] = firstRegion(setUp);
+      const [planned, other] = leadsFirst(a) ? [a, b] : [b, a];
+      await signalAll(setUp, [planned, other], 'INT');
+      await setUp.start(other);
+      await until(`${other} to take clients`, () => setUp.passes(other, '/writable'));
+      await eventually(() => setUp.manage('GET', '/cluster').then((view) => demandLeaders(view, false)));
+      return planned;
+    },
+    async strike(setUp, _outlast, planned) {
+      await setUp.start(planned);
+      await awaitHealth(setUp, { needsPlacement: true });
+    },
+  },
+  'move-range': {
+    title: 'Ranges move to another shard',
+    isPlanned: true,
+    async strike(setUp) {
+      for (const container of CONTAINERS)
+        for (const shard of [0, 1]) await setUp.manage('POST', '/move', { container, range: '0', shard });
+    },
+  },
+  'move-home': {
+    title: 'Homes move to another region',
+    isPlanned: true,
+    async strike(setUp, outlast) {
+      for (const region of ['West US', 'North Europe', null]) {
+        for (const [database, container] of CONTAINERS.map((path) => path.split('/')))
+          await setUp.manage('POST', '/homes', { database, container, region });
+        await outlast();
+      }
     },
   },
   'kill-node': {

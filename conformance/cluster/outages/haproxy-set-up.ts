@@ -60,13 +60,12 @@ export async function startHaproxySetUp(onClose) {
     /** The systemd unit hands a node a copy of its file, so each one restarts. */
     async renewCertificates(...flags) {
       await machines.shell('admin', `orrery cluster credentials ./prod ${flags.join(' ')}`);
-      const regions = Object.entries(NODES).map(async ([region, nodes]) => {
+      for (const [region, nodes] of Object.entries(NODES)) {
         for (const node of nodes) {
           await machines.shell('admin', `scp prod/${region}.json ${node}.internal:/etc/orrery/region.json`);
           await restart(this, node);
         }
-      });
-      await Promise.all(regions);
+      }
     },
   };
 }

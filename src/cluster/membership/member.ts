@@ -42,6 +42,8 @@ export interface Lead {
   readonly term: number;
   /** Set while the node waits for its log; see lease-watch.ts. */
   readonly outage?: 'switchover' | 'lapse';
+  /** Set while the node moves its clients away, before it hands the shard over. */
+  readonly isResigning?: true;
 }
 
 /** The shards that a node stores. */

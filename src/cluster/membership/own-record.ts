@@ -15,9 +15,10 @@ export function ownRecord(
 ): Member {
   const { address, apiPorts, endpoints, logGroups, zone } = options;
   const { region } = options.shared;
-  const leads = [...shards].flatMap(([shard, { term, outage }]) =>
-    term === undefined ? [] : [{ origin, shard, term: term.leadership.term, ...(outage && { outage }) }],
-  );
+  const leads = [...shards].flatMap(([shard, { term, outage, isResigning }]) => {
+    const marks = { ...(outage && { outage }), ...(isResigning && { isResigning }) };
+    return term === undefined ? [] : [{ origin, shard, term: term.leadership.term, ...marks }];
+  });
   const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
   return {
     address,

@@ -32,7 +32,7 @@ import { ClusterError } from '../cluster-error.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
 import { type Detour, VACANCY_MS } from './detour.ts';
-import type { PendingReads } from './pending-reads.ts';
+import type { PendingCalls } from './pending-calls.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 import { waitingConnection } from './waiting-connection.ts';
 
@@ -44,7 +44,7 @@ export interface ClientRouterOptions {
   readonly apiPorts: ApiPorts;
   readonly unserved: UnservedRequests;
   readonly detour: Detour;
-  readonly reads: PendingReads;
+  readonly calls: PendingCalls;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
   readonly leader: () => string | undefined;
@@ -109,7 +109,9 @@ export class ClientRouter {
    */
   readonly apis = (): ApiTarget | undefined => {
     const { shard, leader, detour } = this.#options;
-    const to = detour.isAway ? detour.spare : (shard()?.term?.local.apis ?? leader());
+    const front = shard();
+    const own = front?.isResigning ? undefined : front?.term?.local.apis;
+    const to = detour.isAway ? detour.spare : (own ?? leader());
     if (to === undefined && (detour.isAway || !detour.expectsLeader)) {
       this.#target = undefined;
       return undefined;
@@ -157,7 +159,8 @@ export class ClientRouter {
   readonly #keeps = (earlier: ApiTarget): boolean => {
     const { runsApis, detour } = this.#options;
     const to = this.#targets.get(earlier)?.to;
-    return typeof to === 'string' && !detour.isAway && runsApis(to);
+    if (to === undefined || detour.isAway) return false;
+    return typeof to === 'string' ? runsApis(to) : to.isReleasing;
   };
 
   /** A request that another node passes on. */
@@ -238,7 +241,7 @@ export class ClientRouter {
   }
 
   #relay(address: string, call: Relayed, isMisdirected: () => boolean): Promise<HttpResponse | undefined> {
-    const { peers, reads } = this.#options;
+    const { peers, calls } = this.#options;
     const { api, request } = call;
     const answer = peers.call(address, 'request', call, RELAY_TIMEOUT_MS).then(
       (response) => (response.isUnserved ? undefined : response),
@@ -250,7 +253,7 @@ export class ClientRouter {
         return (isUnknown ? this.#timedOut : this.#unavailable)[api](request);
       },
     );
-    return isRead(api, request) ? reads.watch(answer, isMisdirected) : answer;
+    return isRead(api, request) ? calls.watch(answer, isMisdirected) : answer;
   }
 
   #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {

@@ -12,7 +12,7 @@ import type { NodeFaults } from '../node-faults.ts';
 import type { Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
 import { RELAY_TIMEOUT_MS } from './client-router.ts';
-import type { PendingReads } from './pending-reads.ts';
+import type { PendingCalls } from './pending-calls.ts';
 
 export interface NodeShardsOptions {
   readonly region: string;
@@ -22,7 +22,7 @@ export interface NodeShardsOptions {
   readonly faults: NodeFaults;
   readonly shards: ReadonlyMap<number, Shard>;
   readonly account: () => AccountState | undefined;
-  readonly reads: PendingReads;
+  readonly calls: PendingCalls;
   /** See Detour.avoids. */
   readonly avoids: (shard: number) => boolean;
 }
@@ -47,9 +47,11 @@ export class NodeShards implements ShardTransport {
     const answer = this.#options.peers
       .call(leader, 'operate', call, RELAY_TIMEOUT_MS)
       .catch((error): ShardOutcome => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
-    if (!isReadOperation(call.name)) return answer;
-    const isReplaced = () => (this.#leaderOf(region, call.shard) ?? leader) !== leader;
-    return (await this.#options.reads.watch(answer, isReplaced)) ?? 'unknown';
+    // A leader that hands its shard over still answers the writes that it has taken.
+    const isReplaced = () =>
+      (this.#leaderOf(region, call.shard) ?? leader) !== leader &&
+      (isReadOperation(call.name) || !this.#options.members.isLive(leader));
+    return (await this.#options.calls.watch(answer, isReplaced)) ?? 'unknown';
   }
 
   readonly serve = async (call: ShardCall): Promise<ShardOutcome> =>
@@ -67,14 +69,19 @@ export class NodeShards implements ShardTransport {
     const { shards } = this.#options;
     if (this.#count === 1) return shards.get(0);
     const isFit = (number: number) => shards.get(number)?.term !== undefined && this.#isOnline(number);
-    if (!isFit(this.#front)) this.#front = [...shards.keys()].find(isFit) ?? -1;
+    const stays = (number: number) => isFit(number) && shards.get(number)?.isResigning === false;
+    if (!stays(this.#front)) {
+      const fit = [...shards.keys()].filter(isFit);
+      this.#front = fit.find(stays) ?? fit[0] ?? -1;
+    }
     return shards.get(this.#front);
   }
 
-  /** The leader of the region's lowest shard that has one, unless that is this node. */
+  /** The leader of the region's lowest shard that keeps one, unless that is this node. */
   firstLeader(): string | undefined {
-    const { region, address } = this.#options;
+    const { region, address, members } = this.#options;
     for (let number = 0; number < this.#count; number++) {
+      if (members.isResigning(this.#originOf(region), number)) continue;
       const leader = this.#isOnline(number) ? this.#leaderOf(region, number) : undefined;
       if (leader !== undefined) return leader === address ? undefined : leader;
     }

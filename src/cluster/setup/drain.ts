@@ -3,13 +3,15 @@
  *
  * 1. Its probes fail, so load balancers send it no new connection. Each HTTP response ends its connection.
  * 2. When the balancers have noticed, it ends the other protocols' connections, each between two requests.
+ * 3. After it has handed over its shards, it answers other nodes until they have heard of that. A write that
+ *    met a closed channel would have an unknown outcome.
  */
+import { RELEASE_MS } from '../../region/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 
 /** Three checks of a balancer such as that of deploy/haproxy.cfg. */
 const NOTICE_MS = 1_500;
-/** See `QuietClose`. */
-const RELEASE_MS = 1_500;
+const LINGER_MS = 500;
 
 export class Drain {
   hasBegun = false;
@@ -21,5 +23,9 @@ export class Drain {
     await sleep(runtime, NOTICE_MS);
     for (const release of this.releases) release();
     await sleep(runtime, RELEASE_MS);
+  }
+
+  async linger(runtime: Runtime): Promise<void> {
+    if (this.hasBegun) await sleep(runtime, LINGER_MS);
   }
 }

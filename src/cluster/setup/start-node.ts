@@ -142,7 +142,7 @@ export async function startNode(given: NodeFlags, writeLog: (line: string) => vo
       for (const watch of [logs, directoryWatch]) watch?.close();
       // Close this first, so that no shard's last flush waits for an upload.
       context.objects?.close();
-      await node.close();
+      await node.close(() => listening.drain.linger(runtime));
       await options.log.close();
     },
   };

@@ -1,11 +1,11 @@
 /**
- * The reads that wait for another node. A node that hangs neither answers nor closes its channel, so without
+ * The calls that wait for another node. A node that hangs neither answers nor closes its channel, so without
  * this they would wait for a timeout while its successor already serves.
  */
-export class PendingReads {
+export class PendingCalls {
   readonly #pending = new Map<() => void, () => boolean>();
 
-  /** The answer, or undefined as soon as the read `isMisdirected`. The caller then sends it again. */
+  /** The answer, or undefined as soon as the call `isMisdirected`. Its outcome is then unknown. */
   watch<T>(answer: Promise<T>, isMisdirected: () => boolean): Promise<T | undefined> {
     return new Promise((resolve, reject) => {
       const giveUp = (): void => resolve(undefined);
