@@ -139,8 +139,10 @@ export const EVENTS = {
     title: 'Ranges move to another shard',
     isPlanned: true,
     async strike(setUp) {
-      for (const container of CONTAINERS)
-        for (const shard of [0, 1]) await setUp.manage('POST', '/move', { container, range: '0', shard });
+      // Each shard gives the other one range of every container.
+      for (const { shard, ranges } of await setUp.manage('GET', '/shards'))
+        for (const [container, [range]] of Object.entries(ranges))
+          await setUp.manage('POST', '/move', { container, range, shard: 1 - shard });
     },
   },
   'move-home': {
