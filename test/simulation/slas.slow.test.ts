@@ -154,11 +154,12 @@ test.each([1, 2])(
         return (await cluster.manage('A1', 'GET', '/slas')).body.regions[1].summary;
       };
       await readAll('B1');
-      for (const node of ['B1', 'B2']) cluster.logs.B.cut.add(node);
+      // If another region served, the nodes would pass their clients on.
+      for (const node of cluster.nodes) cluster.logs[node[0]].cut.add(node);
       await cluster.sleep(5_000);
       await readAll('B1');
       await readAll('B2');
-      cluster.logs.B.cut.clear();
+      for (const region of 'AB') cluster.logs[region].cut.clear();
       await cluster.sleep(20_000);
       expect(await readAll('B2')).toMatchObject({ requests: 32, availability: 50, writeAvailability: null });
       expect(statuses.filter((status) => status === 503)).toHaveLength(16);

@@ -15,6 +15,7 @@ import {
   deciderOf,
   demandWriteRole,
   formerRangesOf,
+  isGone,
   movesOf,
   rangeIdOf,
   regionGone,
@@ -210,7 +211,9 @@ export class ShardRouter {
         : this.#send({ name, request, rest }, startMs, other);
     const { code } = outcome.error;
     const isFailingOver =
-      code === 'RegionGone' || (code === 'WriteForbidden' && takesWrites(directory.state, here));
+      code === 'RegionGone'
+        ? !isGone(directory.state, here)
+        : code === 'WriteForbidden' && takesWrites(directory.state, here);
     if (isFailingOver) return undefined;
     throw decodeError(outcome.error);
   }

@@ -25,9 +25,11 @@ export interface LoggedEntry {
   readonly hash: number;
 }
 
-/** Whether a failover at Strong has cancelled the change; worked out without the product's code. */
-export function isCancelled(fences: readonly Fence[], { key, operation: { dot } }: LoggedChange): boolean {
+/** Whether a failover at Strong or a takeover has cancelled the change. Uses no code of the product. */
+export function isCancelled(fences: readonly Fence[], { key, operation }: LoggedChange): boolean {
+  const { dot, isDecided, generation = 0 } = operation;
   return fences
+    .filter((fence) => !fence.isOfTakeover || (isDecided && generation < fence.generation))
     .filter(({ origin, range }) => origin === dot.origin && range.min <= key && key < range.max)
     .some(({ after, until = Number.POSITIVE_INFINITY }) => after < dot.n && dot.n <= until);
 }

@@ -17,6 +17,7 @@ test.each([2, 3])(
             documents: Array.from({ length }, (_, n) => ({ _id: from + n })),
           });
         await run({ shardCollection: 'mongo.s', key: { _id: 'hashed' }, $db: 'admin' });
+        await manage('POST', '/homes', { database: 'mongo', merge: true });
         await insert(0, 50);
         await cluster.sleep(2_000);
         const heal = cluster.isolate(['C1', 'C2']);
