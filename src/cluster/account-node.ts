@@ -156,6 +156,8 @@ export class AccountNode {
     this.#apiNodes = new RegionApiNodes({
       ...common,
       address,
+      members,
+      calls: this.#calls,
       shards: this.#placement,
       account: () => this.account,
     });
@@ -293,7 +295,7 @@ export class AccountNode {
       detour: this.#detour,
       calls: this.#calls,
       shard: () => this.#placement.front(),
-      leader: () => this.#placement.firstLeader(),
+      leader: (choice) => this.#placement.firstLeader(choice),
       writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
       runsApis: (node) => this.#apiNodes.all().includes(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),

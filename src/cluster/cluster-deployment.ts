@@ -52,7 +52,7 @@ import type { ClusterFaults } from './control/cluster-faults.ts';
 import { type ReadingsOptions, RegionReadings } from './control/region-readings.ts';
 import { streamOf } from './logs/log-home.ts';
 import { Loop } from './loop.ts';
-import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
+import { RELAY_TIMEOUT_MS } from './routing/pending-calls.ts';
 
 export interface ClusterDeploymentOptions extends ReadingsOptions {
   readonly logger: Logger;

@@ -98,6 +98,21 @@ export class Members {
     return this.#allLeaders().get(`${origin}/${shard}`)?.lead.isResigning === true;
   }
 
+  /** Whether all the shards that a node leads are about to go to others. */
+  isLeaving(address: string): boolean {
+    const { leads = [] } = this.live().find((member) => member.address === address) ?? {};
+    return leads.length > 0 && leads.every(({ isResigning }) => isResigning);
+  }
+
+  /** Whether another node is lost, or has not heard that it has a successor. It will hardly answer a call. */
+  isDeposed(address: string): boolean {
+    const contact = this.#contacts.get(address);
+    if (contact === undefined || !isLive(contact)) return true;
+    const isReplaced = ({ origin, shard, isResigning }: Lead) =>
+      !isResigning && this.leaderOf(origin, shard)?.address !== address;
+    return contact.member.leads.some(isReplaced);
+  }
+
   /** Whether a leader in any region waits for a planned switchover of its log's database. */
   hasSwitchover(): boolean {
     for (const { lead } of this.#allLeaders().values()) if (lead.outage === 'switchover') return true;

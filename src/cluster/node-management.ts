@@ -4,7 +4,7 @@ import { isLocalCaller, refusalOfCaller } from '../server/index.ts';
 import type { AccountNode } from './account-node.ts';
 import { ClusterError, reasonOf } from './cluster-error.ts';
 import { isFromAdmin } from './control/cluster-service.ts';
-import { RELAY_TIMEOUT_MS } from './routing/client-router.ts';
+import { RELAY_TIMEOUT_MS } from './routing/pending-calls.ts';
 
 const NO_SIGN_IN = jsonResponse(503, {
   code: 'ServiceUnavailable',

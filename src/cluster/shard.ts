@@ -26,8 +26,7 @@ import { AssertionError, assert } from '../base/index.ts';
 import { ShardRegion, withOwnRanges } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { createMemoryLog } from '../log/index.ts';
-import { type LocalRegion, RELEASE_MS, type RegionAddresses, regionDamage } from '../region/index.ts';
-import { waitUntil } from '../runtime/index.ts';
+import { type LocalRegion, type RegionAddresses, regionDamage } from '../region/index.ts';
 import { ClusterError, problemReporter, reasonOf } from './cluster-error.ts';
 import { LeaseWatch, SWITCHOVER_MS } from './lease-watch.ts';
 import { isMisplaced } from './logs/log-groups.ts';
@@ -35,6 +34,7 @@ import { type Leadership, lend, TermHistory } from './logs/log-home.ts';
 import { offload } from './logs/offloading.ts';
 import { Loop } from './loop.ts';
 import { isOutdated, readableAccount } from './release-gate.ts';
+import { awaitDeparture } from './routing/departure.ts';
 import type { ShardOptions } from './shard-options.ts';
 import { StandbySlot } from './standby-slot.ts';
 
@@ -157,16 +157,21 @@ export class Shard {
     return this.#isResigning;
   }
 
-  /** Ends its clients' connections between two requests. Then flushes, and releases the log. */
-  resign(): void {
-    const [term, endTerm, { shared, members }] = [this.#term, this.#endTerm, this.#options];
-    if (term === undefined || this.#isResigning) return;
+  /** Sends new clients elsewhere, and ends the open connections between two requests. The term goes on. */
+  releaseClients(): void {
+    if (this.#term === undefined || this.#isResigning) return;
     this.#isResigning = true;
-    members.announce();
-    const { local } = term;
-    local.apis?.release();
-    const isLeft = () => this.#term !== term || !(local.isAnswering || local.apis?.hasConnections);
-    void waitUntil(shared.runtime, isLeft, { pollMs: 20, timeoutMs: RELEASE_MS }).then(() => endTerm());
+    this.#term.local.apis?.release();
+    this.#options.members.announce();
+  }
+
+  /** Lets its clients leave. Then flushes, and releases the log. */
+  resign(): void {
+    const [term, endTerm, { runtime }] = [this.#term, this.#endTerm, this.#options.shared];
+    if (term === undefined || this.#isResigning) return;
+    this.releaseClients();
+    const local = () => (this.#term === term ? [term.local] : []);
+    void awaitDeparture(runtime, local).then(() => endTerm());
   }
 
   /** Pauses or resumes the region, as the injected faults say. */
@@ -357,10 +362,12 @@ export class Shard {
 
   #watchLease({ leadership, account, local }: ShardTerm): LeaseWatch {
     const { shared, members, faults, origin, number, address } = this.#options;
+    const { log } = leadership;
     return new LeaseWatch({
       runtime: shared.runtime,
       holdsLease: () => leadership.holdsLease(),
-      isSwitching: () => leadership.log.isSwitching === true,
+      // A shutdown tells only some of its sessions that it is planned.
+      isSwitching: () => log.isSwitching === true || (log.isResuming === true && members.hasSwitchover()),
       isDeposed: () => members.leaderOf(origin, number)?.address !== address,
       isOutdated: () => account.state.revision < this.#options.account.state.revision,
       onChange: () => {

@@ -77,6 +77,10 @@ export class GatedConnection implements ConnectionHandler {
     return this.#isRetired;
   }
 
+  isBusy(): boolean {
+    return this.#handler?.isBusy?.() === true;
+  }
+
   release(): void {
     if (this.#isClosed) return;
     this.#quietClose ??= new QuietClose({

@@ -246,6 +246,11 @@ export class RegionApis {
     return !this.#requests.isEmpty;
   }
 
+  /** Whether a command of a connection, or of another node, is running. */
+  get hasCommands(): boolean {
+    return !this.#nodeCalls.isEmpty || [...this.#connections].some((connection) => connection.isBusy());
+  }
+
   get hasConnections(): boolean {
     return this.#connections.size > 0;
   }

@@ -32,6 +32,8 @@ export interface ApiNodes {
   readonly self: string;
   /** The nodes' addresses, in the order of the shards that they lead. The same array until one changes. */
   all(): readonly string[];
+  /** Those of them that are about to stop running the APIs. */
+  leaving?(): readonly string[];
   /** Passes plain data to `answerNode` of the API on the node at `address`. Never rejects. */
   call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome>;
 }

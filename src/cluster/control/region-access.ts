@@ -9,7 +9,7 @@ import { type HttpRequest, NoResponseError } from '../../runtime/index.ts';
 import { apiConnections, type ControlPlaneOptions } from '../../server/index.ts';
 import type { Members } from '../members.ts';
 import type { Peers } from '../peers.ts';
-import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
+import { RELAY_TIMEOUT_MS } from '../routing/pending-calls.ts';
 
 /** Goes through the leader of each region's first shard. The first region stands for the global endpoint. */
 export function regionAccess(

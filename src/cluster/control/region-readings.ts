@@ -17,7 +17,7 @@ import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { LiveMembers } from '../members.ts';
 import type { Member } from '../membership/member.ts';
 import type { Peers } from '../peers.ts';
-import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
+import { RELAY_TIMEOUT_MS } from '../routing/pending-calls.ts';
 import { WRITE_FENCE_MS } from '../write-lease.ts';
 
 /** A leader reads its log to count writes. */

@@ -5,12 +5,16 @@
 import type { AccountState } from '../../account/index.ts';
 import type { ApiName, ApiNodes, NodeOutcome } from '../../api/protocol/index.ts';
 import { NoResponseError } from '../../runtime/index.ts';
+import type { Members } from '../members.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { NodeShards } from './node-shards.ts';
+import type { PendingCalls } from './pending-calls.ts';
 
 export interface RegionApiNodesOptions {
   readonly address: string;
   readonly peers: Peers;
+  readonly members: Pick<Members, 'isLeaving' | 'isDeposed'>;
+  readonly calls: PendingCalls;
   readonly shards: Pick<NodeShards, 'front' | 'leaders'>;
   readonly account: () => AccountState | undefined;
 }
@@ -24,6 +28,7 @@ export class RegionApiNodes implements ApiNodes {
   readonly self: string;
   readonly #options: RegionApiNodesOptions;
   #known: { readonly account: AccountState; readonly all: readonly string[] } | undefined;
+  #leaving: readonly string[] | undefined;
 
   constructor(options: RegionApiNodesOptions) {
     this.self = options.address;
@@ -37,15 +42,24 @@ export class RegionApiNodes implements ApiNodes {
     return this.#known.all;
   }
 
+  leaving(): readonly string[] {
+    this.#leaving ??= this.all().filter((address) => this.#options.members.isLeaving(address));
+    return this.#leaving;
+  }
+
   /** Call it whenever a leader may have changed. */
   noteLeaders(): void {
     this.#known = undefined;
+    this.#leaving = undefined;
   }
 
-  call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome> {
-    return this.#options.peers
+  async call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome> {
+    const { peers, members, calls } = this.#options;
+    const answer = peers
       .call(address, 'askApi', { api, message }, CALL_TIMEOUT_MS)
-      .catch((error) => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+      .catch((error): NodeOutcome => (error instanceof NoResponseError ? 'unknown' : 'unreached'));
+    const isReplaced = () => !this.all().includes(address) && members.isDeposed(address);
+    return (await calls.watch(answer, isReplaced)) ?? 'unknown';
   }
 
   /** See `ApiContext.peerLagsMs`. */

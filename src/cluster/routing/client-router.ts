@@ -32,7 +32,8 @@ import { ClusterError } from '../cluster-error.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
 import { type Detour, VACANCY_MS } from './detour.ts';
-import type { PendingCalls } from './pending-calls.ts';
+import type { NodeShards } from './node-shards.ts';
+import { type PendingCalls, RELAY_TIMEOUT_MS } from './pending-calls.ts';
 import { openTunnel, serveTunnel, TUNNEL_SERVICE } from './tunnel.ts';
 import { waitingConnection } from './waiting-connection.ts';
 
@@ -47,7 +48,7 @@ export interface ClientRouterOptions {
   readonly calls: PendingCalls;
   readonly shard: () => Shard | undefined;
   /** The address of the first shard's leader, if that is another node. */
-  readonly leader: () => string | undefined;
+  readonly leader: NodeShards['firstLeader'];
   /** The address of a leader in the write region, if that is another region and has one. */
   readonly writer: () => string | undefined;
   /** Whether that node of the region leads a shard, and may take any of its clients. */
@@ -67,8 +68,6 @@ interface Target {
   readonly apis: ApiTarget;
 }
 
-/** Only a backstop: the leader has its own deadlines, and a ping notices one that hangs. */
-export const RELAY_TIMEOUT_MS = 660_000;
 /** A node that has just handed over its last shard passes a request on once more. */
 const HOPS_MAX = 2;
 const RETRY_MS = 50;
@@ -206,7 +205,7 @@ export class ClientRouter {
     if (hops === 0 && detour.isAway) return this.#relayToSpare(api, request);
     const front = shard();
     if (front?.term !== undefined) return this.#serve(api, request, front, front.term.local);
-    const address = hops < HOPS_MAX ? leader() : undefined;
+    const address = hops < HOPS_MAX ? leader({ orResigning: true }) : undefined;
     if (address === undefined) return undefined;
     return this.#relay(address, { api, request, hops: hops + 1 }, () => !runsApis(address));
   }

@@ -45,6 +45,7 @@ export class Detour {
   #ledAtMs = Number.NEGATIVE_INFINITY;
   #expectsLeader = false;
   #switchoverAtMs = Number.NEGATIVE_INFINITY;
+  #resigningAtMs = Number.NEGATIVE_INFINITY;
   #extraMs = 0;
 
   constructor(options: DetourOptions) {
@@ -61,7 +62,7 @@ export class Detour {
     return this.#expectsLeader;
   }
 
-  /** How much longer than usual requests may take now, because of a planned switchover. */
+  /** How much longer than usual requests may take now, because of a planned switchover or handover. */
   get extraMs(): number {
     return this.#extraMs;
   }
@@ -88,7 +89,9 @@ export class Detour {
     const lapsed = led.filter((shard) => !members.leaseholderOf(record?.origin, shard));
     const hasLease = lapsed.length < led.length;
     const nowMs = runtime.monotonicMs();
-    if (members.hasSwitchover()) this.#switchoverAtMs = nowMs;
+    if (shards.some((shard) => members.isResigning(record?.origin, shard))) this.#resigningAtMs = nowMs;
+    const awaitsHandover = led.length < shards.length && nowMs - this.#resigningAtMs < SWITCHOVER_MS;
+    if (awaitsHandover || members.hasSwitchover()) this.#switchoverAtMs = nowMs;
     this.#extraMs = nowMs - this.#switchoverAtMs < BACKLOG_MS ? SWITCHOVER_MS : 0;
     if (led.length > 0) this.#ledAtMs = nowMs;
     this.#expectsLeader = isActive && nowMs - this.#ledAtMs < VACANCY_MS;

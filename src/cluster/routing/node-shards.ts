@@ -11,8 +11,7 @@ import type { Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
 import type { Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
-import { RELAY_TIMEOUT_MS } from './client-router.ts';
-import type { PendingCalls } from './pending-calls.ts';
+import { type PendingCalls, RELAY_TIMEOUT_MS } from './pending-calls.ts';
 
 export interface NodeShardsOptions {
   readonly region: string;
@@ -50,7 +49,7 @@ export class NodeShards implements ShardTransport {
     // A leader that hands its shard over still answers the writes that it has taken.
     const isReplaced = () =>
       (this.#leaderOf(region, call.shard) ?? leader) !== leader &&
-      (isReadOperation(call.name) || !this.#options.members.isLive(leader));
+      (isReadOperation(call.name) || this.#options.members.isDeposed(leader));
     return (await this.#options.calls.watch(answer, isReplaced)) ?? 'unknown';
   }
 
@@ -78,14 +77,17 @@ export class NodeShards implements ShardTransport {
   }
 
   /** The leader of the region's lowest shard that keeps one, unless that is this node. */
-  firstLeader(): string | undefined {
+  firstLeader({ orResigning = false } = {}): string | undefined {
     const { region, address, members } = this.#options;
+    let resigning: string | undefined;
     for (let number = 0; number < this.#count; number++) {
-      if (members.isResigning(this.#originOf(region), number)) continue;
       const leader = this.#isOnline(number) ? this.#leaderOf(region, number) : undefined;
-      if (leader !== undefined) return leader === address ? undefined : leader;
+      if (leader === undefined) continue;
+      const other = leader === address ? undefined : leader;
+      if (!members.isResigning(this.#originOf(region), number)) return other;
+      resigning ??= other;
     }
-    return undefined;
+    return orResigning ? resigning : undefined;
   }
 
   /** The nodes that lead a shard of the region, in the order of their lowest shards. */

@@ -1,3 +1,6 @@
+/** Only a backstop: the leader has its own deadlines, and a ping notices one that hangs. */
+export const RELAY_TIMEOUT_MS = 660_000;
+
 /**
  * The calls that wait for another node. A node that hangs neither answers nor closes its channel, so without
  * this they would wait for a timeout while its successor already serves.

@@ -8,7 +8,7 @@ import {
 } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import { Peers } from '../peers.ts';
-import { RELAY_TIMEOUT_MS } from '../routing/client-router.ts';
+import { RELAY_TIMEOUT_MS } from '../routing/pending-calls.ts';
 import { ServiceNetwork } from '../routing/service-network.ts';
 import { type Credentials, readCredentials } from './credentials.ts';
 import { directoryHome } from './homes.ts';

@@ -17,10 +17,12 @@ import {
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { type HttpHandler, type HttpResponse, type Runtime, unproxied } from '../../runtime/index.ts';
+import { RELEASE_MS } from '../../region/index.ts';
+import { type HttpHandler, type HttpResponse, type Runtime, sleep, unproxied } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
 import { tenantPorts, withProbes } from '../../server/index.ts';
 import type { AccountNode } from '../account-node.ts';
+import { awaitDeparture } from '../routing/departure.ts';
 import type { OpenTenantFront } from '../tenants/tenant-nodes.ts';
 import type { Drain } from './drain.ts';
 
@@ -82,11 +84,15 @@ export async function listenForClients(
     refuse: createHttpRefusal(runtime),
   });
   const opened: Pick<ApiListeners, 'close'>[] = [sql];
-  const release = (): void => {
+  const release = (): Promise<unknown> => {
     apis.release();
     global.release();
-    // Other nodes have passed connections on to this one.
-    for (const { term } of node()?.shards.values() ?? []) term?.local.apis?.release();
+    // Other nodes have passed connections and commands on to this one.
+    const shards = [...(node()?.shards.values() ?? [])];
+    for (const shard of shards) shard.releaseClients();
+    const departure = awaitDeparture(runtime, () => shards.flatMap(({ term }) => term?.local ?? []));
+    // The connections that this node passes on need their time too.
+    return Promise.all([departure, sleep(runtime, RELEASE_MS)]);
   };
   const close = async (): Promise<void> => {
     drain.releases.delete(release);

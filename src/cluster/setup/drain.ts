@@ -6,7 +6,6 @@
  * 3. After it has handed over its shards, it answers other nodes until they have heard of that. A write that
  *    met a closed channel would have an unknown outcome.
  */
-import { RELEASE_MS } from '../../region/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 
 /** Three checks of a balancer such as that of deploy/haproxy.cfg. */
@@ -15,14 +14,13 @@ const LINGER_MS = 500;
 
 export class Drain {
   hasBegun = false;
-  /** Each ends the connections of one account. */
-  readonly releases = new Set<() => void>();
+  /** Each ends the connections of one account, and resolves when its clients have left. */
+  readonly releases = new Set<() => Promise<unknown>>();
 
   async run(runtime: Runtime): Promise<void> {
     this.hasBegun = true;
     await sleep(runtime, NOTICE_MS);
-    for (const release of this.releases) release();
-    await sleep(runtime, RELEASE_MS);
+    await Promise.all([...this.releases].map((release) => release()));
   }
 
   async linger(runtime: Runtime): Promise<void> {

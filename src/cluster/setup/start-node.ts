@@ -47,7 +47,7 @@ type NodeFlags = ClusterFlags<typeof NODE_OPTIONS>;
 export interface RunningNode {
   /** Resolves with the fields of the ready line when the node first serves clients. */
   readonly ready: Promise<{ endpoint: string; management: string; region: string; address: string }>;
-  /** Moves its clients to other nodes, within three seconds. Call `close` next. */
+  /** Moves its clients to other nodes, usually in three seconds. Call `close` next. */
   drain(): Promise<void>;
   close(): Promise<void>;
 }

@@ -57,6 +57,8 @@ export interface ConnectionHandler {
   retire?(): boolean;
   /** Whether no request is running, and the client would take a close now without an error. */
   isIdle?(): boolean;
+  /** Whether a request is running that may take seconds, and that its client would not repeat. */
+  isBusy?(): boolean;
   /**
    * The server will stop soon, and a new connection would reach another one. The handler goes on serving, and
    * closes the connection between two requests.

@@ -92,15 +92,16 @@ export class RegionNodes {
   }
 
   /**
-   * The node that owns a session, ignoring the nodes in `passed`. It uses rendezvous hashing, so a node that
-   * joins or leaves moves only its own sessions.
+   * The node that owns a session, ignoring the nodes in `passed` and those about to leave. It uses rendezvous
+   * hashing, so a node that joins or leaves moves only its own sessions.
    */
   ofSession(id: string, passed: readonly string[] = NONE): string {
     const { all, hashes } = this.#hashes();
     const own = hashOf(id);
+    const leaving = this.#context.nodes?.leaving?.() ?? NONE;
     let [best, bestScore] = [this.self, -1];
     for (const [at, address] of all.entries()) {
-      const score = mixed(own ^ (hashes[at] as number));
+      const score = leaving.includes(address) ? 0 : mixed(own ^ (hashes[at] as number));
       if (score > bestScore && !passed.includes(address)) [best, bestScore] = [address, score];
     }
     return best;

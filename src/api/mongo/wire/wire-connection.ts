@@ -24,7 +24,9 @@ import { UnacknowledgedWrites } from './unacknowledged-writes.ts';
 const BACKLOG_BYTES_MAX = 64 << 10;
 const SHUTDOWN_DELAY_MS = 100;
 
-const isRetryableWrite = (command: Doc): boolean => command.has('txnNumber') && !command.has('autocommit');
+/** Whether a driver sends it again after a retryable error: a retryable write, or a transaction's start. */
+const isRepeatable = (command: Doc): boolean =>
+  command.has('txnNumber') && (!command.has('autocommit') || command.has('startTransaction'));
 
 /** Splits a byte stream into messages and runs their commands one at a time. */
 export class WireConnection implements ConnectionHandler {
@@ -43,7 +45,7 @@ export class WireConnection implements ConnectionHandler {
   #hasSignedIn = false;
   #isMonitor = false;
   #isReleased = false;
-  /** Whether the last command was a retryable write. */
+  /** Whether the last command was a retryable write, or part of a transaction. */
   #wasRetryable = false;
   /** An injected fault closes the connection in place of the running command's reply. */
   #isReplyLost = false;
@@ -98,9 +100,9 @@ export class WireConnection implements ConnectionHandler {
   }
 
   /**
-   * From now on a retryable write gets the error that moves its driver. Other commands still run, because no
-   * driver would repeat them all. A driver also replaces its connections when it loses that of its monitor.
-   * If that came last, it could fail a write's only retry.
+   * From now on a retryable write or a new transaction gets the error that moves its driver. Other commands
+   * still run, because no driver would repeat them all. A driver also replaces its connections when it loses
+   * that of its monitor. If that came last, it could fail a write's only retry.
    */
   release(): void {
     this.#isReleased = true;
@@ -110,6 +112,10 @@ export class WireConnection implements ConnectionHandler {
   /** After a retryable write the next is likely, and a close must not meet it: see `onShutdown`. */
   isIdle(): boolean {
     return this.#hasSignedIn && !this.#isBusy && this.#bufferedBytes === 0 && !this.#wasRetryable;
+  }
+
+  isBusy(): boolean {
+    return this.#isBusy;
   }
 
   /** Answers with the error after which a driver replaces its connections, and closes this one. */
@@ -131,7 +137,7 @@ export class WireConnection implements ConnectionHandler {
     this.#isBusy = true;
     try {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
-        if (this.#isRetired || (this.#isReleased && isRetryableWrite(readCommand(frame))))
+        if (this.#isRetired || (this.#isReleased && isRepeatable(readCommand(frame))))
           return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);
         if (this.#isReplyLost) return this.#connection.close();
@@ -192,7 +198,7 @@ export class WireConnection implements ConnectionHandler {
       const reading = readCommandInTurns(frame, this.#services);
       const command = reading instanceof Promise ? await reading : reading;
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
-      this.#wasRetryable = isRetryableWrite(command);
+      this.#wasRetryable = command.has('txnNumber');
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
       return await this.#unacknowledged.schedule(request, frame.wantsReply, () => this.#runCommand(request));
