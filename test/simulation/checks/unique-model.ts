@@ -50,11 +50,12 @@ function sharesValue(a: Rival, b: Rival): boolean {
   return valuesOf(a.put).some((value) => valuesOf(b.put).includes(value));
 }
 
-const SENIOR = 4;
+const SENIOR = 5;
 
 /**
  * An unchanged holder, whose values a rival had seen it get and not lose, beats an item that was written
- * after its rival had lost. That beats an update, which under the default policy beats an insert.
+ * after its rival had lost. That beats a write with a condition, and that an update, which under the default
+ * policy beats an insert.
  */
 function rankOf(one: Rival, all: readonly Rival[]): number {
   const dotOf = ({ put }: Rival) => (put.acquisition ?? put).dot;
@@ -64,9 +65,10 @@ function rankOf(one: Rival, all: readonly Rival[]): number {
   const later = rivals.filter(
     (other) => other.put.acquisition?.context.covers(dotOf(one)) && !sawLose(other, one),
   );
-  if (later.length > 0) return later.some(({ put }) => put.acquisition.race) ? SENIOR : 3;
-  if (rivals.some((other) => sawLose(one, other))) return 2;
+  if (later.length > 0) return later.some(({ put }) => put.acquisition.race) ? SENIOR : 4;
+  if (rivals.some((other) => sawLose(one, other))) return 3;
   const { isInsert = true, race } = one.put.acquisition ?? {};
+  if (race?.isDecided) return 2;
   return isInsert || race?.ranksByPolicy ? 0 : 1;
 }
 
