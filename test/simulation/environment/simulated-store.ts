@@ -29,6 +29,8 @@ export class SimulatedStore {
     this.#runtime = runtime;
     const folder = { disk: this.disk.mount(runtime), directory: DIRECTORY };
     const noteFound = () => {
+      // A halted life still hears of the account's changes, and may miss files that the next has deleted.
+      if (runtime !== this.#runtime) return;
       if (this.damage === 'none')
         throw new StoreDamagedError('the store has found damage that no fault made');
       this.damage = 'found';
