@@ -33,6 +33,7 @@ const { output } = await build({
     main: 'src/cli/main.ts',
     library: 'src/cli/library/start.ts',
     'child-node': 'src/cluster/machine/child-node.ts',
+    'job-thread': 'src/region/job-thread.ts',
     'script-thread': 'src/script/script-thread.ts',
   },
   platform: 'node',

@@ -48,6 +48,7 @@ export {
   renamedCheckpoint,
 } from './checkpoint/checkpoint-catalog.ts';
 export { Checkpoint } from './checkpoint/checkpoint-file.ts';
+export { GATHER_JOB } from './checkpoint/gather-chunks.ts';
 export { crossedFences, fencesOver } from './checkpoint/partition-history.ts';
 export { rebuildObstacle } from './checkpoint/rebuild-sources.ts';
 export { writeCheckpoint } from './checkpoint/write-checkpoint.ts';

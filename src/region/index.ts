@@ -57,6 +57,7 @@ export { loadItems } from './restore/load-items.ts';
 export { type ScratchItems, withScratchItems } from './restore/scratch-region.ts';
 export type { Loss } from './salvage/losses.ts';
 export { salvage } from './salvage/salvage.ts';
+export { createServerRuntime } from './server-runtime.ts';
 export { AccountSpace } from './storage/account-space.ts';
 export { copyBlob, PIECE_BYTES } from './storage/copy-blob.ts';
 export {

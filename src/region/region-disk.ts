@@ -51,7 +51,7 @@ export async function openRegionDisk(options: LocalRegionOptions): Promise<Regio
     repairsLog: isLogOnDisk,
     busyLogBytes: isLogOnDisk && settings?.checkpointBytes === undefined ? BUSY_LOG_BYTES : 0,
     keepsTwoCheckpoints: !isLogOnDisk,
-    spreadsRounds: !isLogOnDisk && settings?.checkpointBytes === undefined,
+    spreadsRounds: settings?.checkpointBytes === undefined,
     logKeepBytes: settings?.logKeepBytes,
     changeHistoryMinutes: settings?.changeHistoryMinutes,
     initialLogBytes: log.retention().usedBytes,

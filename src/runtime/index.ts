@@ -14,12 +14,14 @@
  * - `http` has the HTTP server with its fast path, and the HTTP client. `tls` issues and serves
  *   certificates.
  * - `process` starts child processes, worker threads and WebAssembly, and compresses in the thread pool.
+ *   `runJob` copies data in a background thread.
  *
  * Read `runtime.ts` first, then `disk/disk.ts` and `net/network.ts`.
  */
 
 export { type AdjustableClocks, createAdjustableClocks } from './clock/adjustable-clocks.ts';
 export { CooperativeScheduler } from './clock/cooperative-scheduler.ts';
+export { admissionMs, PacedGate } from './clock/paced-gate.ts';
 export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { waitUntil } from './clock/wait-until.ts';
@@ -82,6 +84,8 @@ export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { keepHeapFloor } from './process/heap-floor.ts';
+export { startJobThread } from './process/job-thread.ts';
+export { type Job, type JobContext, type JobOrder, type JobThread, runJob } from './process/jobs.ts';
 export { containerMemoryLimit, guardMemory } from './process/memory-guard.ts';
 export { cachedFilesMax } from './process/open-files.ts';
 export {
@@ -95,6 +99,7 @@ export {
   restingCpuTimeOf,
   startProgram,
 } from './process/programs.ts';
+export { serveJobs } from './process/serve-jobs.ts';
 export {
   listenToStarter,
   type StartThread,

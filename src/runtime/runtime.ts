@@ -1,5 +1,6 @@
 import type { SliceQueue } from './clock/slice-queue.ts';
 import type { Compression } from './process/compression.ts';
+import type { JobThread } from './process/jobs.ts';
 
 /** Cancels a scheduled task. Calling it again, or after the task ran, has no effect. */
 export type Cancel = () => void;
@@ -27,6 +28,8 @@ export interface Runtime {
   busyMs?(): number;
   /** Compresses on other threads. Without it, callers use `BLOCKING_COMPRESSION`. */
   readonly compression?: Compression | undefined;
+  /** Without it, jobs run on the event loop: see `runJob`. */
+  readonly jobThread?: JobThread | undefined;
 }
 
 /** Resolves no sooner than `delayMs` from now. */

@@ -23,6 +23,7 @@ import { type Log, readKeyFile } from '../log/index.ts';
 import {
   AccountAccess,
   AccountSpace,
+  createServerRuntime,
   DataDirectory,
   DataDirectoryError,
   DiskReserve,
@@ -93,7 +94,7 @@ async function launch<T>(
   context: Pick<ServerContext, 'terminal' | 'tenant'>,
   run: (server: Server) => Promise<T>,
 ): Promise<T> {
-  const runtime = createNodeRuntime();
+  const runtime = createServerRuntime();
   const disk = createNodeDisk();
   const path = options.data ?? `${tmpdir()}/orrery-${runtime.uuid()}`;
   const data = await DataDirectory.open(disk, path);

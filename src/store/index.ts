@@ -11,15 +11,19 @@
  * - `damage-map.ts` knows which keys cannot be read.
  * - `reads` has lookups, snapshots and cursors.
  * - `compaction` keeps the runs few.
+ * - `run-descriptions.ts` lends runs to a job, which may run on another thread.
  * - `loose-runs.ts` reads what is left of a store that does not open.
  * - `leveldb` migrates the stores of data format 5 and earlier.
  *
  * Read `store.ts` first for the contract, then `runs.ts` and `run-store.ts`.
  */
+
+export { COMPACTION_JOB } from './compaction/compaction-step.ts';
 export { storeBytes } from './disk-use.ts';
 export { demandMigrationRoom } from './leveldb/migration.ts';
 export { LooseRuns } from './loose-runs.ts';
 export { destroyStore, openStore, setStoreAside } from './open-store.ts';
+export { runScanJob, scanJob } from './reads/scan-job.ts';
 export { type KeyRange, overlaps } from './runs.ts';
 export { scanBatches } from './scan-batches.ts';
 export {

@@ -2,7 +2,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { contentOf, keyOf, records, storeWorld } from '../../test/kit/store-world.ts';
 import { processMemory } from '../base/index.ts';
 import { isDiskFull, sleep } from '../runtime/index.ts';
-import { CompactionStep } from './compaction/compaction-step.ts';
+import { COMPACTION_JOB } from './compaction/compaction-step.ts';
 import { destroyStore } from './open-store.ts';
 import { DamagedRangeError, StoreFailedError, StoreLockedError, StoreVersionError } from './store.ts';
 
@@ -163,11 +163,11 @@ test.each([
   [false, 2],
   [true, 1],
 ])('with memory pressure %s, %i of two stores compact at a time', async (isUnderPressure, expected) => {
-  const { run } = CompactionStep.prototype;
+  const { run } = COMPACTION_JOB;
   let [running, most] = [0, 0];
-  const spy = vi.spyOn(CompactionStep.prototype, 'run').mockImplementation(function (turn) {
+  const spy = vi.spyOn(COMPACTION_JOB, 'run').mockImplementation((...given) => {
     most = Math.max(most, ++running);
-    return run.call(this, turn).finally(() => running--);
+    return run(...given).finally(() => running--);
   });
   processMemory.isUnderPressure = isUnderPressure;
   onTestFinished(() => {

@@ -23,6 +23,7 @@ import {
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
 import {
+  createServerRuntime,
   DataDirectoryError,
   DiskReserve,
   type LocalRegion,
@@ -31,7 +32,6 @@ import {
 } from '../../region/index.ts';
 import {
   createNodeDisk,
-  createNodeRuntime,
   guardMemory,
   isDiskFull,
   type Network,
@@ -62,7 +62,7 @@ const REPORT_TIMEOUT_MS = 600_000;
 
 class ChildNode {
   readonly #launch: NodeLaunch;
-  readonly #runtime = createNodeRuntime();
+  readonly #runtime = createServerRuntime();
   readonly #disk = createNodeDisk();
   readonly #logger: Logger;
   readonly #listeners: { close(): Promise<void> }[] = [];

@@ -12,11 +12,10 @@ import {
 } from '../../config/index.ts';
 import { createLogger, listenHttpApi, needsTls, openTelemetry, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
-import { DiskReserve } from '../../region/index.ts';
+import { createServerRuntime, DiskReserve } from '../../region/index.ts';
 import {
   containerMemoryLimit,
   createNodeDisk,
-  createNodeRuntime,
   createTlsNetwork,
   guardMemory,
   keepHeapFloor,
@@ -156,7 +155,7 @@ async function readContext(given: NodeFlags, writeLog: (line: string) => void): 
   if (region === undefined) throw new ClusterError(`${path} is not the credentials file of a region`);
   if (flags.values.requireSignIn && cluster.key === WELL_KNOWN_KEY)
     throw new ClusterError("--require-sign-in needs a key of the cluster's own: the default key is public");
-  const runtime = createNodeRuntime();
+  const runtime = createServerRuntime();
   const logger = createLogger({ ...flags.start, key: cluster.key }, writeLog);
   const owner = /:\d+$/.test(advertise) ? advertise : `${advertise}:${DEFAULT_PEER_PORT}`;
   const { host = hostOf(owner).replace(/^\[|\]$/g, '') } = flags.values;

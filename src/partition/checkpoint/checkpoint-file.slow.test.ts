@@ -8,6 +8,7 @@ import { BlobDamagedError, createFileBlobStore } from '../../log/index.ts';
 import { createNodeRuntime } from '../../runtime/index.ts';
 import { START } from '../codec/record.ts';
 import { Checkpoint, writeCheckpointFile } from './checkpoint-file.ts';
+import { gatherChunks } from './gather-chunks.ts';
 import { loadCheckpoint } from './load-checkpoint.ts';
 
 const runtime = createNodeRuntime();
@@ -21,10 +22,11 @@ const base64 = (n) => Buffer.from(noise(n).toString('base64'));
 async function write(valueAt, compression) {
   const disk = new SimulatedDisk({ random: () => 0.5 });
   const blobs = createFileBlobStore(disk.mount(runtime), 'blobs');
-  async function* records() {
-    for (let n = 0; n < COUNT; n++) yield [[keyOf(n), valueAt(n)]];
-  }
-  await writeCheckpointFile(blobs, 'one', MANIFEST, records(), compression);
+  const store = createMemoryStore();
+  await store.write(Array.from({ length: COUNT }, (_, n) => ({ key: keyOf(n), value: valueAt(n) })));
+  const order = { runtime: { ...runtime, compression }, turn: async () => undefined };
+  const chunks = gatherChunks(store.snapshot(), [{ from: keyOf(0), to: keyOf(COUNT) }], order);
+  await writeCheckpointFile(blobs, 'one', MANIFEST, chunks);
   return { disk, checkpoint: await Checkpoint.open(blobs, 'one', runtime.compression) };
 }
 

@@ -25,13 +25,12 @@ import {
 } from '../../log/index.ts';
 import { BLOCKING_COMPRESSION, type Compression } from '../../runtime/index.ts';
 import { decodePosition, encodePosition, type Position } from '../codec/record.ts';
-import { PLAIN, packChunk, unpackChunk } from './chunk-packing.ts';
+import { unpackChunk } from './chunk-packing.ts';
 
 const PACKED_FORMAT = 2;
 const TRAILER_BYTES = 8;
-const CHUNK_BYTES = 512 << 10;
 /** The partition number that begins every store key. */
-const PREFIX_BYTES = 4;
+export const PREFIX_BYTES = 4;
 
 export type StoreRecord = readonly [key: Buffer, value: Buffer];
 
@@ -55,31 +54,24 @@ export interface CheckpointManifest {
   readonly storeFormat: number;
 }
 
-/** Writes the records, which come in key order, and syncs the blob. */
+export interface PackedChunk {
+  /** Without the partition number. */
+  readonly firstKey: Uint8Array;
+  readonly bytes: Uint8Array;
+}
+
+/** Writes the chunks, which come in key order, and syncs the blob. */
 export async function writeCheckpointFile(
   blobs: BlobStore,
   name: string,
   manifest: CheckpointManifest,
-  records: AsyncIterable<readonly StoreRecord[]>,
-  compression: Compression,
+  chunks: AsyncIterable<PackedChunk>,
 ): Promise<void> {
   const blob = new BlobWriter(blobs, name);
   const index = new ByteWriter(256);
-  const append = async (firstKey: Buffer, chunk: Buffer) => {
+  for await (const { firstKey, bytes } of chunks) {
     index.bytes(firstKey).uint(blob.size);
-    await blob.appendBlock(await packChunk(chunk, compression));
-  };
-  // One chunk is compressed and written while the next is gathered.
-  let appending: Promise<void> | undefined;
-  try {
-    for await (const { firstKey, chunk } of gatherChunks(records)) {
-      await appending;
-      appending = append(firstKey, chunk);
-      appending.catch(() => undefined);
-    }
-  } finally {
-    // Also after a failure, since a late write would bring back the blob that the caller deletes.
-    await appending;
+    await blob.appendBlock(bytes);
   }
   const indexOffset = blob.size;
   await blob.appendBlock(index.take());
@@ -89,27 +81,6 @@ export async function writeCheckpointFile(
   await blob.appendBlock(encodeManifest(manifest, indexOffset));
   await blob.appendBlock(trailer);
   await blob.sync();
-}
-
-/** Two buffers take turns, so a chunk stays valid until the caller asks for the one after the next. */
-async function* gatherChunks(
-  records: AsyncIterable<readonly StoreRecord[]>,
-): AsyncGenerator<{ readonly firstKey: Buffer; readonly chunk: Buffer }> {
-  let [chunk, other] = [new ByteWriter(4096), new ByteWriter(0)];
-  let firstKey: Buffer | undefined;
-  for await (const batch of records) {
-    for (const [key, value] of batch) {
-      const suffix = key.subarray(PREFIX_BYTES);
-      if (firstKey === undefined) chunk.u8(PLAIN);
-      firstKey ??= suffix;
-      chunk.bytes(suffix).bytes(value);
-      if (chunk.length < CHUNK_BYTES) continue;
-      yield { firstKey, chunk: chunk.take() };
-      [chunk, other] = [other.clear(), chunk];
-      firstKey = undefined;
-    }
-  }
-  if (firstKey !== undefined) yield { firstKey, chunk: chunk.take() };
 }
 
 function* recordsIn(chunk: Buffer, partition: PartitionNumber): Generator<StoreRecord> {

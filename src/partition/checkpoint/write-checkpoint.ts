@@ -1,6 +1,6 @@
 import { VersionVector } from '../../causality/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import { type Store, type StoreSnapshot, scanBatches } from '../../store/index.ts';
+import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { extendChangeIndex } from '../changes/change-index.ts';
 import { decodePosition } from '../codec/record.ts';
 import {
@@ -15,10 +15,11 @@ import { decodeHorizon } from '../gc/horizon.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import type { PartitionLog } from '../write/partition-log.ts';
 import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from './checkpoint-catalog.ts';
-import { type StoreRecord, writeCheckpointFile } from './checkpoint-file.ts';
+import { type PackedChunk, writeCheckpointFile } from './checkpoint-file.ts';
+import { gatherChunks } from './gather-chunks.ts';
 
 export interface CheckpointRequest {
-  readonly runtime: Pick<Runtime, 'nowMs' | 'uuid'>;
+  readonly runtime: Runtime;
   readonly store: Store;
   readonly catalog: CheckpointCatalog;
   readonly partition: Pick<PartitionReader, 'number' | 'holds' | 'demandOpen'>;
@@ -57,8 +58,7 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
     const name = checkpointName({ partition: number, lsn: position.lsn, id, stage: 'writing' });
     let isPublishing = false;
     try {
-      const { blobs, compression } = catalog;
-      await writeCheckpointFile(blobs, name, manifest, recordsOf(request, snapshot), compression);
+      await writeCheckpointFile(catalog.blobs, name, manifest, chunksOf(request, snapshot));
       partition.demandOpen();
       isPublishing = true;
       await catalog.publish(name);
@@ -73,28 +73,22 @@ export async function writeCheckpoint(request: CheckpointRequest): Promise<void>
   }
 }
 
-async function* recordsOf(
-  { store, partition, turn }: CheckpointRequest,
-  snapshot: StoreSnapshot,
-): AsyncGenerator<StoreRecord[]> {
+async function* chunksOf(request: CheckpointRequest, snapshot: StoreSnapshot): AsyncGenerator<PackedChunk> {
+  const { runtime, store, partition } = request;
   const { number } = partition;
+  const turn = (): Promise<void> => request.turn().then(() => partition.demandOpen());
+  // A job is short, so the thread may finish it for a partition that has ended.
+  const order = { runtime, turn, isWanted: () => true };
   // The change index was brought up to the snapshot's position only after the snapshot was taken.
   const later = store.snapshot();
-  // Kind `c` describes the order of this region's log, which a copy does not share.
-  const sections = [
-    scanBatches(snapshot, { from: partitionBounds(number).from, to: boundKey(number, 'c') }),
-    scanBatches(snapshot, { from: kindEnd(number, 'c'), to: boundKey(number, 'z') }),
-    scanBatches(later, { from: boundKey(number, 'z'), to: kindEnd(number, 'z') }),
-  ];
   try {
-    for (const section of sections) {
-      for await (const records of section) {
-        // Reading the batch and copying it are two slices.
-        await turn();
-        partition.demandOpen();
-        yield records;
-      }
-    }
+    // Kind `c` describes the order of this region's log, which a copy does not share.
+    const ranges = [
+      { from: partitionBounds(number).from, to: boundKey(number, 'c') },
+      { from: kindEnd(number, 'c'), to: boundKey(number, 'z') },
+    ];
+    yield* gatherChunks(snapshot, ranges, order);
+    yield* gatherChunks(later, [{ from: boundKey(number, 'z'), to: kindEnd(number, 'z') }], order);
   } finally {
     await later.close();
   }

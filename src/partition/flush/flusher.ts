@@ -5,10 +5,10 @@
  *
  * One batch covers all partitions. It takes each one's *dirty* items (those newer in memory than in the
  * store) and its log position, waits until that position is durable, and commits items, index postings and
- * position atomically. Writers wait (*backpressure*) while too many bytes are dirty.
+ * position atomically. Writers that outrun the flusher are slowed down to its speed (*backpressure*).
  */
 
-import { CLAIM_AWAITED, type CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import { CLAIM_AWAITED, type CooperativeScheduler, PacedGate, type Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { Position } from '../codec/record.ts';
 import type { GarbageCollector } from '../gc/garbage-collector.ts';
@@ -19,6 +19,7 @@ import { type PartitionReader, unfinishedIn } from '../partition-reader.ts';
 import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
 import { Overdraft } from './overdraft.ts';
 import { ScanBackpressure } from './scan-backpressure.ts';
+import { WritePace } from './write-pace.ts';
 
 /** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
 const BATCH_DELAY_MS = 2_000;
@@ -69,6 +70,8 @@ export class Flusher {
   readonly #scans: ScanBackpressure;
   readonly #dirtyBytesMax: () => number;
   readonly #overdraft = new Overdraft();
+  readonly #pace = new WritePace();
+  readonly #gate: PacedGate;
   #waiting = new Map<FlushablePartition, Backlog>();
   /** Partitions whose index is being converted to a new policy. Each batch converts some more items. */
   readonly #converting = new Set<FlushablePartition>();
@@ -83,6 +86,7 @@ export class Flusher {
   #running: Promise<void> | undefined;
   /** Whether a caller is waiting for the running batch to end. */
   #isAwaited = false;
+  /** Background work that waits for the end of a batch. */
   #backpressureWaiters: (() => void)[] = [];
   #isStopped = false;
 
@@ -91,6 +95,10 @@ export class Flusher {
     const { dirtyBytesMax } = options;
     this.#dirtyBytesMax = typeof dirtyBytesMax === 'number' ? () => dirtyBytesMax : dirtyBytesMax;
     this.#writer = new BatchWriter(options.store);
+    const now = (): number => options.runtime.monotonicMs();
+    this.#gate = new PacedGate(options.runtime, () =>
+      this.#isStopped ? 0 : this.#pace.delayMs(now, this.#countedBytes, this.#dirtyBytesMax()),
+    );
     this.#scans = new ScanBackpressure(options.runtime, () => {
       this.#start();
       return this.batchEnd();
@@ -149,7 +157,7 @@ export class Flusher {
     if (this.#isStopped || this.#running !== undefined) return;
     const isConverting = this.#converting.size > 0;
     if (this.#waiting.size === 0 && !isConverting) return;
-    if (isConverting || this.#backpressureWaiters.length > 0 || this.#isWorthABatch()) this.#start();
+    if (isConverting || this.#hasWaiters || this.#isWorthABatch()) this.#start();
     else this.#cancelTimer ??= this.#options.runtime.after(BATCH_DELAY_MS, () => this.#onDelay());
   }
 
@@ -177,15 +185,30 @@ export class Flusher {
     if (this.#hasRoom()) this.#releaseBackpressure();
   }
 
+  get #countedBytes(): number {
+    return this.dirtyBytes - this.#overdraft.bytes;
+  }
+
+  get #hasWaiters(): boolean {
+    return this.#gate.hasWaiters || this.#backpressureWaiters.length > 0;
+  }
+
   #hasRoom(share = 1): boolean {
-    return this.dirtyBytes - this.#overdraft.bytes <= this.#dirtyBytesMax() * share;
+    return this.#countedBytes <= this.#dirtyBytesMax() * share;
+  }
+
+  /** Resolves when a writer may go on, at the latest when the next batch ends; undefined if it may now. */
+  backpressure(): Promise<void> | undefined {
+    const waiting = this.#gate.wait();
+    if (waiting !== undefined) this.#schedule();
+    return waiting;
   }
 
   /**
-   * Undefined if there is room for more dirty items. Otherwise resolves when the next batch ends, or when a
-   * dropped partition frees room. `share` is the fraction of the room that the caller may use, from 0 to 1.
+   * For background work: undefined while the dirty items take at most `share` of their room. Otherwise
+   * resolves when the next batch ends, or when a dropped partition frees room.
    */
-  backpressure(share?: number): Promise<void> | undefined {
+  awaitRoom(share: number): Promise<void> | undefined {
     if (this.#hasRoom(share)) return undefined;
     return new Promise((resolve) => {
       this.#backpressureWaiters.push(resolve);
@@ -239,6 +262,8 @@ export class Flusher {
     if (this.#isStopped || this.#running !== undefined) return;
     if (this.#waiting.size === 0 && this.#converting.size === 0) return;
     this.#isAwaited = false;
+    const { runtime } = this.#options;
+    this.#pace.begin(runtime.monotonicMs(), this.#countedBytes);
     this.#running = this.#runBatch(this.#options.scheduler.beginInBackground(() => this.#claim()))
       .catch((error: unknown) => {
         this.#isStopped = true;
@@ -246,6 +271,7 @@ export class Flusher {
       })
       .finally(() => {
         this.#running = undefined;
+        this.#pace.end(runtime.monotonicMs(), this.#flushingBytes);
         this.#flushingBytes = 0;
         this.#overdraft.noteBatchEnded();
         this.#scans.noteFlushed();
@@ -256,8 +282,7 @@ export class Flusher {
 
   /** The flusher's claim on the event loop; near zero while idle time is enough to keep up. */
   #claim(): number {
-    if (this.#isAwaited || this.#backpressureWaiters.length > 0 || this.#overdraft.bytes > 0)
-      return CLAIM_AWAITED;
+    if (this.#isAwaited || this.#hasWaiters || this.#overdraft.bytes > 0) return CLAIM_AWAITED;
     const batches = Math.max(this.#waitingItems / this.#options.batchItems, this.#waitingBytes / BATCH_BYTES);
     if (this.#converting.size === 0) return Math.min(CLAIM_AWAITED, CLAIM_BEHIND * batches ** 2);
     return Math.min(CLAIM_AWAITED, Math.max(CLAIM_CONVERTING, CLAIM_BEHIND * (batches + 1) ** 2));
@@ -266,6 +291,7 @@ export class Flusher {
   #releaseBackpressure(): void {
     const waiters = this.#backpressureWaiters;
     this.#backpressureWaiters = [];
+    this.#gate.release();
     for (const wake of waiters) wake();
   }
 

@@ -92,7 +92,7 @@ export class PartitionLifecycle {
     const isRepair = this.#open.get(number) !== undefined;
     const pause = async () => {
       if (isRepair) await dependencies.turn();
-      await flusher.backpressure(isRepair ? BACKGROUND_SHARE : undefined);
+      await flusher.awaitRoom(isRepair ? BACKGROUND_SHARE : 1);
     };
     for (let attempt = 0; ; attempt++) {
       try {
@@ -196,7 +196,7 @@ export class PartitionLifecycle {
     await this.setDefaultTtl(partition, rules.defaultTtl, rules.ttlPath);
     const pause = async () => {
       await this.#shared.dependencies.turn();
-      await this.#shared.flusher.backpressure(BACKGROUND_SHARE);
+      await this.#shared.flusher.awaitRoom(BACKGROUND_SHARE);
     };
     try {
       await catchUp(grown, pause, GROWING_CHUNK_BYTES);

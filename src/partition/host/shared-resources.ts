@@ -51,7 +51,7 @@ export function createSharedResources(options: PartitionHostOptions, suspend: Su
   const { runtime, cacheBytesMax, batchItems = BATCH_ITEMS } = options;
   const scheduler = new CooperativeScheduler(runtime);
   const turn = scheduler.begin();
-  const backpressure = (): Promise<void> | undefined => flusher.backpressure(BACKGROUND_SHARE);
+  const backpressure = (): Promise<void> | undefined => flusher.awaitRoom(BACKGROUND_SHARE);
   const collector = new GarbageCollector({ ...options, turn, backpressure });
   const onError = (partition: PartitionReader, error: unknown): void => {
     if (!(error instanceof DamagedRangeError)) throw error;

@@ -1,7 +1,7 @@
 import { SerialQueue } from '../../base/index.ts';
 import { type FlushablePartition, writeCheckpoint } from '../../partition/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
-import { spreadTurn } from './spread-turn.ts';
+import { spread } from './spread-turn.ts';
 import type { StorageContext } from './storage-options.ts';
 
 /** Writes have paused once the log has not grown for this many ticks. */
@@ -204,8 +204,10 @@ export class Checkpointer {
         // The checkpoint takes its position in this step, so no entry shares chunks across it.
         log.chunks.resume();
         if (partition.stored.position.lsn < lsn) return true;
-        const turn = spreadTurn(runtime, this.#scheduler.begin(), mayPause);
-        await writeCheckpoint({ ...this.#context, partition, log: readsLog ? log : undefined, stable, turn });
+        const request = { ...this.#context, partition, log: readsLog ? log : undefined, stable };
+        await spread(runtime, { turn: this.#scheduler.begin(), mayPause }, (turn) =>
+          writeCheckpoint({ ...request, turn }),
+        );
       } catch (error) {
         if (!partition.isEnded) throw error;
       }

@@ -22,7 +22,7 @@ export interface StorageOptions {
    * does not do where another node may take over without one.
    */
   readonly keepsTwoCheckpoints?: boolean;
-  /** Whether rounds take pauses while writes go on, because they load the database of the log. */
+  /** Whether rounds take pauses while writes go on. They load the cores, and the disk of the log. */
   readonly spreadsRounds?: boolean;
   /** Whether damage to the log is repaired from the store: see LogRepair. Only for a log in files. */
   readonly repairsLog?: boolean;

@@ -32,6 +32,8 @@ const TICK_MS = 1000;
 const TIGHT = { roomBytes: 512 << 20, tickMs: 250 };
 /** The least growth of the log that one pass admits. A smaller one would slow writers on a fast disk. */
 const PASS_QUOTA_BYTES = 64 << 20;
+/** What all shards admit together, on a disk with that much room. A pass that takes pauses stays within it. */
+const ROOMY = { quotaBytes: 512 << 20, roomBytes: 8 * 2 ** 30 };
 /** Time for the other partitions that need a seed to become known. */
 const GATHER_MS = 100;
 /** After this many ticks without seeding, unfinished copies will not be resumed. */
@@ -127,7 +129,10 @@ export class StoragePasses {
 
   /** A pass takes longer the more it has to copy and read, so writers get more room for it. */
   #passQuotaBytes(): number {
-    const { checkpointBytes, passQuotaBytes = PASS_QUOTA_BYTES } = this.#storage;
+    const { checkpointBytes, spreadsRounds, space, shares } = this.#storage;
+    const isRoomy = spreadsRounds === true && space?.hasRoomFor(ROOMY.roomBytes) === true;
+    const sharedBytes = isRoomy ? ROOMY.quotaBytes / Math.max(1, shares?.() ?? 1) : 0;
+    const { passQuotaBytes = Math.max(PASS_QUOTA_BYTES, sharedBytes) } = this.#storage;
     return Math.max(passQuotaBytes, 4 * checkpointBytes, this.#itemBytes(), this.#inheritedBytes);
   }
 

@@ -1,9 +1,7 @@
-import type { Cancel, Runtime } from '../../runtime/index.ts';
+import { admissionMs, PacedGate, type Runtime } from '../../runtime/index.ts';
 
 /** After pacing for this long, writers have been admitted half of the quota's second half. */
 const PACE_MS = 10_000;
-/** Waiting writers notice an exemption within this time. */
-const RECHECK_MS = 250;
 
 export interface TrimPacerOptions {
   readonly runtime: Pick<Runtime, 'after' | 'monotonicMs'>;
@@ -34,11 +32,11 @@ export class TrimPacer {
   #itemBytes: number | undefined;
   #bytesUntilDue: number;
   #pacedSinceMs: number | undefined;
-  #waiting: { readonly ended: Promise<void>; readonly end: () => void } | undefined;
-  #cancel: Cancel | undefined;
+  readonly #gate: PacedGate;
 
   constructor(options: TrimPacerOptions, quotaBytes: number) {
     this.#options = options;
+    this.#gate = new PacedGate(options.runtime, () => this.#delayMs());
     this.#quotaBytes = quotaBytes;
     this.#bytesUntilDue = quotaBytes / 4;
   }
@@ -65,33 +63,21 @@ export class TrimPacer {
     this.#usedBytes = 0;
     this.#itemBytes = this.#options.itemBytes();
     this.#pacedSinceMs = undefined;
-    this.#release();
+    this.#gate.release();
   }
 
   /** Resolves when the log may take another write; undefined when it may now. */
-  readonly backpressure = (): Promise<void> | undefined => {
-    if (2 * this.#usedBytes <= this.#quotaBytes) return undefined;
-    if (this.#waiting === undefined && this.#delayMs() > 0) {
-      let end: () => void = () => undefined;
-      const ended = new Promise<void>((resolve) => {
-        end = resolve;
-      });
-      this.#waiting = { ended, end };
-      this.#recheck();
-    }
-    return this.#waiting?.ended;
-  };
+  readonly backpressure = (): Promise<void> | undefined =>
+    2 * this.#usedBytes <= this.#quotaBytes ? undefined : this.#gate.wait();
 
-  /** After `t` of pacing, the share `t / (t + PACE_MS)` of the quota's second half is admitted. */
   #delayMs(): number {
     const { runtime, isExempt } = this.#options;
     if (isExempt()) return 0;
     this.#deductGrowth();
     const share = (2 * this.#usedBytes) / this.#quotaBytes - 1;
     if (share <= 0) return 0;
-    if (share >= 1) return Number.POSITIVE_INFINITY;
     this.#pacedSinceMs ??= runtime.monotonicMs();
-    return this.#pacedSinceMs + (PACE_MS * share) / (1 - share) - runtime.monotonicMs();
+    return this.#pacedSinceMs + admissionMs(share, PACE_MS) - runtime.monotonicMs();
   }
 
   #deductGrowth(): void {
@@ -100,17 +86,5 @@ export class TrimPacer {
     // A split or a move adds items without log, which must not build up credit.
     this.#usedBytes = Math.max(0, this.#usedBytes - (itemBytes - this.#itemBytes));
     this.#itemBytes = itemBytes;
-  }
-
-  #recheck(): void {
-    const delayMs = Math.min(Math.ceil(this.#delayMs()), RECHECK_MS);
-    if (delayMs <= 0) this.#release();
-    else this.#cancel = this.#options.runtime.after(delayMs, () => this.#recheck());
-  }
-
-  #release(): void {
-    this.#cancel?.();
-    this.#waiting?.end();
-    this.#waiting = undefined;
   }
 }

@@ -29,6 +29,7 @@ export function createAdjustableClocks(base: Runtime): AdjustableClocks {
       soon: (task) => base.soon(task),
       busyMs: () => base.busyMs?.() ?? 0,
       compression: base.compression,
+      jobThread: base.jobThread,
     },
     adjust(error) {
       since = { baseMs: base.monotonicMs(), shownMs: monotonicMs() };

@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { assert } from '../../base/index.ts';
 import { NodeBlockingFile } from './blocking-file.ts';
 import { withDescriptor } from './descriptors.ts';
-import type { Disk, DiskFile } from './disk.ts';
+import type { Disk, DiskFile, Readers } from './disk.ts';
 import { lockFile } from './file-lock.ts';
 import { onceReleased, renameFile } from './rename.ts';
 
@@ -11,14 +11,16 @@ const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const;
 const PERMISSIONS = { all: 0o644, owner: 0o600 } as const;
 const FOLDER_PERMISSIONS = { all: 0o777, owner: 0o700 } as const;
 
+export function openFlags(mode: keyof typeof FLAGS, readers: Readers = 'all'): [flags: string, mode: number] {
+  return [FLAGS[mode], PERMISSIONS[readers]];
+}
+
 /** The disks of this machine. Files opened to write or create can be read as well. */
 export function createNodeDisk(): Disk {
   return {
-    open: async (path, mode, readers = 'all') =>
+    open: async (path, mode, readers) =>
       new NodeFile(
-        await withDescriptor(() =>
-          call<number>((done) => fs.open(path, FLAGS[mode], PERMISSIONS[readers], done)),
-        ),
+        await withDescriptor(() => call<number>((done) => fs.open(path, ...openFlags(mode, readers), done))),
       ),
     openBlocking: (path) => new NodeBlockingFile(path),
     list: async (directory) => {

@@ -1,10 +1,16 @@
 /** One step of a compaction: it reads the start of a selection, and writes at most one file. */
 import { compareBytes } from '../../base/index.ts';
+import type { Job } from '../../runtime/index.ts';
 import { compareAt, keyOf } from '../files/record.ts';
-import type { RunFile } from '../files/run-file.ts';
-import type { RunWriter } from '../files/run-writer.ts';
+import { RunWriter } from '../files/run-writer.ts';
 import { MergingReader } from '../reads/merging-reader.ts';
 import type { RunReader } from '../reads/run-reader.ts';
+import {
+  describeExtent,
+  type ExtentDescription,
+  type RunsDescription,
+  withRuns,
+} from '../run-descriptions.ts';
 import { type Extent, isSelected, type Runs, type Selection, wholeFile } from '../runs.ts';
 
 const KEYS_PER_TURN = 48;
@@ -17,23 +23,40 @@ const INPUT_FILES_MAX = 4;
  */
 const GROUP_BYTES = 5;
 
-export interface StepOptions {
-  /** All runs of the store, pinned. */
-  readonly runs: Runs;
+interface StepLimits {
   readonly selection: Selection;
-  readonly writer: RunWriter;
   readonly fileBytes: number;
   readonly unitBytes: number;
 }
 
-export interface StepResult {
-  /** The output replaces the selection up to this key. */
-  readonly to: Uint8Array;
-  readonly output: readonly Extent[];
-  readonly written: readonly RunFile[];
+/** Describes all runs of the store, but only the extents of the selected ones. */
+interface StepInput extends StepLimits, RunsDescription {
+  /** Of the file that the step may write. */
+  readonly name: string;
 }
 
-export class CompactionStep {
+interface StepOptions extends StepLimits {
+  readonly runs: Runs;
+  readonly writer: RunWriter;
+}
+
+interface StepResult {
+  /** The output replaces the selection up to this key; undefined for its end. */
+  readonly to: Uint8Array | undefined;
+  readonly output: readonly ExtentDescription[];
+}
+
+export const COMPACTION_JOB: Job<StepInput, StepResult> = {
+  name: 'compaction',
+  run: (input, context) =>
+    withRuns(input, context, async (runs, folder) => {
+      const writer = new RunWriter(folder, input.name);
+      await writer.removeLeftover();
+      return new CompactionStep({ ...input, runs, writer }).run(context.turn);
+    }),
+};
+
+class CompactionStep {
   readonly #options: StepOptions;
   readonly #reader: MergingReader;
   /** Without an older run, a tombstone has nothing left to hide. */
@@ -59,11 +82,13 @@ export class CompactionStep {
     try {
       let to: Uint8Array | undefined;
       while (to === undefined) {
-        await (writer.isFull ? writer.drain() : turn());
+        await turn();
+        if (writer.isFull) await writer.drain();
         to = (this.#reader.current ?? (await this.#reader.read())) ? this.#copySome() : selection.to;
       }
       const written = writer.size === 0 ? [] : [await writer.finish()];
-      return { to, output: [...this.#moved, ...written.map(wholeFile)], written };
+      const output = [...this.#moved, ...written.map(wholeFile)].map(describeExtent);
+      return { to: to === selection.to ? undefined : to, output };
     } finally {
       this.#reader.close();
       await writer.close();

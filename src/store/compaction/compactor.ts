@@ -6,13 +6,24 @@
  * runs can overtake a large one. A damaged run and the older ones wait until the damage is cleared.
  */
 import { compareBytes, isMemoryTight, SerialQueue } from '../../base/index.ts';
-import { type Cancel, CLAIM_AWAITED, CooperativeScheduler } from '../../runtime/index.ts';
-import { RunWriter } from '../files/run-writer.ts';
+import { type Cancel, CLAIM_AWAITED, CooperativeScheduler, runJob } from '../../runtime/index.ts';
+import { describeRuns, extentsOf } from '../run-descriptions.ts';
 import type { RunSet } from '../run-set.ts';
-import { type KeyRange, type Runs, replaced, type Selection, select, spliced, totalBytes } from '../runs.ts';
+import {
+  filesOf,
+  isSelected,
+  type KeyRange,
+  type Runs,
+  replaced,
+  runOf,
+  type Selection,
+  select,
+  spliced,
+  totalBytes,
+} from '../runs.ts';
 import { DamagedRangeError, StoreDamagedError, StoreFailedError } from '../store.ts';
 import { isShortage, type StoreLife } from '../store-life.ts';
-import { CompactionStep } from './compaction-step.ts';
+import { COMPACTION_JOB } from './compaction-step.ts';
 import type { CompactionPolicy } from './policy.ts';
 
 /** Writes wait at this many runs, so no read visits more. */
@@ -194,15 +205,9 @@ export class Compactor {
   /** Returns the key at which the compaction goes on. */
   async #step(selection: Selection, fileBytes: number): Promise<Uint8Array> {
     const set = this.#set;
-    const turn = this.#scheduler.beginInBackground(() => this.#claim());
     const version = set.pin();
     try {
-      const writer = new RunWriter(set.folder, set.nextOutputName());
-      const { unitBytes } = this.#policy;
-      const step = new CompactionStep({ runs: version.runs, selection, writer, fileBytes, unitBytes });
-      const { to, output, written } = await step.run(() =>
-        this.#mayWork ? turn() : Promise.reject(new StoreFailedError('the compaction was abandoned')),
-      );
+      const { to, output, written } = await this.#copy(version.runs, selection, fileBytes);
       await set.edit((runs) => {
         const deleted = this.#deleted.filter(({ after }) => after >= version.number);
         this.#deleted = [];
@@ -218,6 +223,25 @@ export class Compactor {
     } finally {
       set.unpin(version);
     }
+  }
+
+  async #copy(runs: Runs, selection: Selection, fileBytes: number) {
+    const { folder } = this.#set;
+    const { runtime, disk } = folder;
+    const slice = this.#scheduler.beginInBackground(() => this.#claim());
+    const isWanted = (): boolean => this.#mayWork;
+    const turn = (): Promise<void> =>
+      isWanted() ? slice() : Promise.reject(new StoreFailedError('the compaction was abandoned'));
+    const selected = runs.map((run) => (isSelected(run, selection) ? run : runOf(run.id, [])));
+    const name = this.#set.nextOutputName();
+    const { unitBytes } = this.#policy;
+    const input = { ...describeRuns(folder, selected, selection), selection, name, fileBytes, unitBytes };
+    const bytes = totalBytes(input.runs.flatMap(({ extents }) => extents));
+    const result = await runJob(COMPACTION_JOB, input, { runtime, disk, turn, isWanted, bytes });
+    const files = new Map(Array.from(filesOf(selected), (file) => [file.name, file]));
+    const output = extentsOf(result.output, folder, files);
+    const written = output.flatMap(({ file }) => (file.name === name ? file : []));
+    return { to: result.to ?? selection.to, output, written };
   }
 
   #claim(): number {

@@ -82,6 +82,11 @@ export class RunWriter {
     return new RunFile(this.#folder, this.#name, this.size);
   }
 
+  /** Deletes the unfinished file of an earlier writer that has died. */
+  removeLeftover(): Promise<void> {
+    return this.#folder.disk.remove(this.#unfinished);
+  }
+
   /** Deletes the file if it is unfinished. */
   async close(): Promise<void> {
     this.#blocks.close();

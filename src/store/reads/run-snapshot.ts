@@ -1,13 +1,23 @@
 /** Snapshots and their cursors. A snapshot is a pinned list of runs, until it is closed or meets damage. */
 import { assert } from '../../base/index.ts';
+import type { Disk } from '../../runtime/index.ts';
 import { copyOf, keyOf } from '../files/record.ts';
+import { describeRuns, type RunsDescription } from '../run-descriptions.ts';
 import type { RunSet, Version } from '../run-set.ts';
-import type { ScanRange, StoreCursor, StoreSnapshot } from '../store.ts';
+import { type KeyRange, totalBytes, within } from '../runs.ts';
+import { type ScanRange, type StoreCursor, StoreDamagedError, type StoreSnapshot } from '../store.ts';
 import type { StoreLife } from '../store-life.ts';
 import { lookUp, lookUpMany, nextTurn } from './lookup.ts';
 import { MergingReader } from './merging-reader.ts';
 
 type Pair = [key: Buffer, value: Buffer];
+
+interface Loan {
+  readonly description: RunsDescription;
+  readonly disk: Disk;
+  /** About how much of the files lies in the range. */
+  readonly bytes: number;
+}
 
 /** A cursor yields to the event loop after this many keys, deleted ones included. */
 const KEYS_PER_TURN = 512;
@@ -68,6 +78,25 @@ export class RunSnapshot implements StoreSnapshot {
         this.#cursors -= 1;
       },
     };
+  }
+
+  /** Runs work that reads a range from the files by itself. Only damage counts as a failure of the store. */
+  async lend<T>(range: KeyRange, work: (loan: Loan) => Promise<T>): Promise<T> {
+    this.#check();
+    const { folder } = this.#set;
+    this.#users += 1;
+    try {
+      const { runs } = this.#version;
+      const bytes = totalBytes(runs.flatMap(({ extents }) => within(extents, range)));
+      const result = await work({ description: describeRuns(folder, runs, range), disk: folder.disk, bytes });
+      // A failed store pins no file.
+      this.#life.checkFailure();
+      return result;
+    } catch (error) {
+      throw error instanceof StoreDamagedError ? this.#fail(error) : error;
+    } finally {
+      this.#leave();
+    }
   }
 
   async close(): Promise<void> {

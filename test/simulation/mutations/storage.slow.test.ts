@@ -4,7 +4,7 @@ import type { Swarm } from '../workloads/swarm.ts';
 import { expectFound, expectSoundWithout, plant, uproot } from './planted-faults.ts';
 
 const TRIMMER = 'region/storage/trimmer.ts';
-const CHECKPOINT_FILE = 'partition/checkpoint/checkpoint-file.ts';
+const GATHER_CHUNKS = 'partition/checkpoint/gather-chunks.ts';
 
 afterEach(uproot);
 
@@ -30,28 +30,27 @@ describe('in checkpoints and trimming', () => {
   });
 
   test('a checkpoint has no tombstones', async () => {
-    type Records = AsyncIterable<[Buffer, Buffer][]>;
     /** Leaves out the merge state of every item that has no document. Documents come first. */
-    async function* withoutTombstones(batches: Records): Records {
-      const documents: Buffer[] = [];
-      for await (const records of batches) {
-        yield records.filter(([key, value]) => {
-          const kind = key.toString('latin1', 4, 5);
-          if (kind === 'd') documents.push(value);
-          return !'ku'.includes(kind) || documents.some((document) => document.includes(key.subarray(5)));
-        });
-      }
-    }
-    plant(CHECKPOINT_FILE, async (original) => {
-      const real = await original<{ writeCheckpointFile(...args: unknown[]): Promise<void> }>();
-      const writeCheckpointFile = (
-        blobs: object,
-        name: string,
-        manifest: object,
-        records: Records,
-        compression,
-      ) => real.writeCheckpointFile(blobs, name, manifest, withoutTombstones(records), compression);
-      return { ...real, writeCheckpointFile };
+    const withoutTombstones = (snapshot, documents = []) => ({
+      scan(range) {
+        const cursor = snapshot.scan(range);
+        const next = async (count) => {
+          const records = await cursor.next(count);
+          const kept = records.filter(([key, value]) => {
+            const kind = key.toString('latin1', 4, 5);
+            if (kind === 'd') documents.push(value);
+            return !'ku'.includes(kind) || documents.some((document) => document.includes(key.subarray(5)));
+          });
+          const isShort = records.length === count && kept.length < count;
+          return isShort ? [...kept, ...(await next(count - kept.length))] : kept;
+        };
+        return { next, close: () => cursor.close() };
+      },
+    });
+    plant(GATHER_CHUNKS, async (original) => {
+      const real = await original();
+      const gatherChunks = (snapshot, ...rest) => real.gatherChunks(withoutTombstones(snapshot), ...rest);
+      return { ...real, gatherChunks };
     });
     await expectFound('I18 only what everybody has is collected', {}, isolated);
   });
