@@ -36,6 +36,7 @@ import { measureScale } from './parts/scale.mjs';
 import { measureSoak } from './parts/soak.mjs';
 import { measureStart } from './parts/start-time.mjs';
 import { measureStorage } from './parts/storage.mjs';
+import { measureTopRate } from './parts/top-rate.mjs';
 import { measureTurns } from './parts/turns.mjs';
 import {
   measureBareVectorQueries,
@@ -63,9 +64,13 @@ const timed = (measure, ...flags) => part(measure, 'seconds', ...flags);
 const tail = (measure) => part(measure, 'long-seconds', 'rows', 'baseline');
 const compared = (measure, ...flags) => timed(measure, 'long-seconds', 'rows', 'baseline', 'scale', ...flags);
 const onPostgres = (measure, ...flags) => compared(measure, 'postgres', ...flags);
+const topRate = (regions) =>
+  part((run) => measureTopRate(regions, run), 'rows', 'baseline', 'scale', 'postgres');
 
 /** The parts behind results.md. */
 export const RATIOS = {
+  topRate1: topRate(1),
+  topRate3: topRate(3),
   postgresQueries50000: onPostgres(
     (run) => measurePostgresQueries(run.items ?? run.sized(50_000), run, { withBare: true }),
     'items',

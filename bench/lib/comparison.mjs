@@ -6,8 +6,10 @@ import { KINDS, printComparison } from './ratios.mjs';
 import { number } from './report.mjs';
 import { measureInRounds } from './rounds.mjs';
 
-/** V8 needs some thousand calls to compile the server's path. */
-export const WARM_CALLS = 8_000;
+/** V8 needs about this many calls to compile the server's path. */
+export const WARM_CALLS = 12_000;
+/** A lone client doubles the cost of a small request to any Node.js server, so queries show both. */
+const QUERY_CALLERS = [1, 32];
 
 /** The targets of a comparison: the first of `servers`, the `peers`, then the baseline. `clientOf` may load data. */
 export async function targetsOf(servers, clientOf, ...peers) {
@@ -47,17 +49,24 @@ export class Comparison {
    * @param {Record<string, Record<string, Function>>} operations By kind and name.
    * @param {object} options See `measureInRounds`. `threads` is the concurrency of a client that has its own.
    */
-  async measure(targets, operations, { callers = 32, threads = callers, ...options } = {}) {
+  async measure(targets, operations, { callers = 32, threads, ...options } = {}) {
     for (const [kind, named] of Object.entries(operations)) {
       assert(kind in KINDS, `${kind} is a kind of operation`);
+      const isLoneQuery = kind === 'query' && callers === 1 && threads === undefined && !options.isWrite;
       for (const [name, operation] of Object.entries(named)) {
         if (!this.#settings.wants(name)) continue;
-        const rounds = await measureInRounds(targets, operation, { ...this.#settings, callers, ...options });
-        const last = targets.at(-1);
-        const baseline = last.isBaseline ? { name: last.name, rounds: rounds.pop() } : undefined;
-        const seconds = options.isWrite ? this.#settings.longSeconds : undefined;
-        this.#figures.rows.push({ name, kind, callers: threads, seconds, rounds, baseline });
-        await this.#settings.save(this.#figures);
+        for (const count of isLoneQuery ? QUERY_CALLERS : [callers]) {
+          const rounds = await measureInRounds(targets, operation, {
+            ...this.#settings,
+            callers: count,
+            ...options,
+          });
+          const last = targets.at(-1);
+          const baseline = last.isBaseline ? { name: last.name, rounds: rounds.pop() } : undefined;
+          const seconds = options.isWrite ? this.#settings.longSeconds : undefined;
+          this.#figures.rows.push({ name, kind, callers: threads ?? count, seconds, rounds, baseline });
+          await this.#settings.save(this.#figures);
+        }
       }
     }
   }

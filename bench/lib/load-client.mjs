@@ -1,6 +1,7 @@
 // The client process: takes one job over IPC, drives 32 connections, answers with figures.
 import { performance } from 'node:perf_hooks';
 import { Connection } from './connection.mjs';
+import { runOpenLoop } from './open-loop.mjs';
 import { cpuSeconds, processTree, stolenSeconds } from './process-figures.mjs';
 import { requestSources } from './requests.mjs';
 import { median, percentile } from './statistics.mjs';
@@ -105,61 +106,31 @@ async function closedLoop(job, meter) {
   });
 }
 
-/**
- * Requests arrive at random moments (Poisson) at `rate` per second, whether or not earlier ones are answered.
- * Latency counts from the moment when a request was due, waiting for a free connection included, so a stall is
- * charged to all that came behind it. Arrivals are looked for every millisecond, and are due when found: a
- * client that spins to be more exact fights the server for its cores.
- */
+/** `rate` requests a second; see open-loop.mjs. */
 async function openLoop(job, meter) {
-  const { sources } = requestSources(job);
-  const free = [];
-  const due = [];
-  const nextGapMs = poisson(job.rate);
-  let isOver = false;
-  await new Promise((resolve, reject) => {
-    const dispatch = () => {
-      while (free.length > 0 && due.length > 0) {
-        // The connections take turns, because a server closes one that stays idle.
-        const { connection, state, next } = connections[free.shift()];
-        state.dueAt = due.shift();
-        connection.send(next());
-      }
-    };
-    const connections = sources.map((next, index) => {
-      const state = { dueAt: 0 };
-      const answered = (status) => {
-        meter.note(performance.now() - state.dueAt, status);
-        free.push(index);
-        dispatch();
-      };
-      const connection = new Connection(job.port, answered, reject);
-      void connection.ready.then(() => free.push(index));
-      return { connection, state, next };
-    });
-    let nextAt = performance.now() + 100;
-    const timer = setInterval(() => {
-      const now = performance.now();
-      for (; nextAt <= now && !isOver; nextAt += nextGapMs()) due.push(now);
-      dispatch();
-      if (!isOver || free.length < connections.length) return;
-      clearInterval(timer);
-      resolve();
-    }, 1);
-    schedule(job, meter, () => {
-      isOver = true;
-      due.length = 0;
-    });
-  });
-}
-
-/** Gaps in milliseconds between arrivals, the same ones in every run. */
-function poisson(rate) {
-  let random = 12345;
-  return () => {
-    random = (Math.imul(random, 1664525) + 1013904223) >>> 0;
-    return (-Math.log((random + 1) / 4294967297) * 1000) / rate;
+  const fail = (error) => {
+    throw error;
   };
+  const open = async (next) => {
+    let onAnswer;
+    const connection = new Connection(job.port, (status) => onAnswer(status), fail);
+    await connection.ready;
+    return (answered) => {
+      onAnswer = answered;
+      connection.send(next());
+    };
+  };
+  const lines = await Promise.all(requestSources(job).sources.map(open));
+  let isOver = false;
+  schedule(job, meter, () => {
+    isOver = true;
+  });
+  await runOpenLoop({
+    lines,
+    rate: job.rate,
+    note: (...answer) => meter.note(...answer),
+    isOver: () => isOver,
+  });
 }
 
 function schedule(job, meter, end) {

@@ -9,7 +9,7 @@ import { startBuilds } from './servers.mjs';
 const writeConcern = { w: 1, journal: true };
 
 /** Connected clients, the primary's first. */
-async function startMembers(count) {
+export async function startMembers(count) {
   if (count === 1) return [await startMongod()];
   const clients = [];
   while (clients.length < count) clients.push(await startMongod('--replSet', 'bench'));

@@ -107,10 +107,32 @@ function latencyTable(parts) {
   return tableWith(columns, rows);
 }
 
+/** See `top-rate.mjs` for the figures. */
+function rateTable(parts) {
+  const columns = [
+    ['Server', ({ name }) => name],
+    ['Regions or replicas', ({ copies }) => copies],
+    ['Operations a second', ({ rate }) => number(Math.round(rate / 100) * 100, 0)],
+    ['Read P99 ms', ({ readP99Ms }) => number(readP99Ms, 1)],
+    ['Upsert P99 ms', ({ writeP99Ms }) => number(writeP99Ms, 1)],
+    ['Upsert P50 ms', ({ writeP50Ms }) => number(writeP50Ms, 1)],
+    ['CPU µs', ({ cpuUs }) => number(cpuUs, 0)],
+  ];
+  return tableWith(
+    columns,
+    parts.flatMap(({ rates = [] }) => rates),
+  );
+}
+
 /** The tables that sum up the parts with these `names`, each as `[title, legend, head, rows]`. */
 function summariesOf(results, names) {
   const parts = names.flatMap((name) => results[name] ?? []);
   return [
+    [
+      'The highest rate with P99 under 10 ms',
+      'Point reads and durable upserts, half each, through whole rounds of checkpoints.',
+      ...rateTable(parts),
+    ],
     [
       'CPU by kind',
       "The geometric mean of Orrery's CPU over the peer's, with the worst operation in parentheses.",

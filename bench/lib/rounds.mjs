@@ -5,6 +5,8 @@ import { ROUNDS } from './statistics.mjs';
 /** The calls of a warm-up stop after so many turns' time. A slow call has loops, which V8 compiles sooner. */
 const WARM_TURNS_MAX = { quick: 40, slow: 10 };
 const QUICK_CALL_MS = 5;
+/** The cost is flat once a turn is at most this much cheaper than every earlier one. */
+const FLAT = { gain: 0.05, turnsMax: 20 };
 /** In a wave of writes, each caller makes this many operations. */
 const WAVE_OPERATIONS = 32;
 /** A flush begins within this time after a write. */
@@ -67,6 +69,7 @@ export async function measureInRounds(targets, operation, settings) {
   const isCold = (ms, count, { warmCalls }) =>
     ms < 2 * warmMs || (count < warmCalls && ms < msMax(ms / count));
   await run(sides, { callers, units, round: 0 }, isCold);
+  if (!isWrite) for (const side of sides) if (side.warmCalls > 0) await warmUntilFlat(side, callers, warmMs);
   if (isWrite) await finishWrites(targets, Math.min(FLUSH_SECONDS, longSeconds));
   for (const side of sides) side.cpuUs();
   const roundMs = ((isWrite ? longSeconds : seconds) * 1_000) / ROUNDS;
@@ -84,6 +87,18 @@ export async function measureInRounds(targets, operation, settings) {
     }
   }
   return sides.map(({ rounds }) => rounds);
+}
+
+/** @param {object} side @param {number} callers @param {number} turnMs */
+async function warmUntilFlat({ next, cpuUs }, callers, turnMs) {
+  let leastUs = Number.POSITIVE_INFINITY;
+  cpuUs();
+  for (let turn = 0; turn < FLAT.turnsMax; turn++) {
+    const count = await runTurn(next, callers, (ms) => ms < turnMs);
+    const costUs = cpuUs() / count;
+    if (costUs >= (1 - FLAT.gain) * leastUs) return;
+    leastUs = costUs;
+  }
 }
 
 /** Waits for the background work that writes have left. A peer's `checkpoint` writes its dirty pages. */

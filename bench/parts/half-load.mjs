@@ -5,7 +5,8 @@ import { runLoad } from '../lib/load.mjs';
 import { disposeAll, startBareDurable, startBuilds } from '../lib/servers.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 
-const ITEMS = 1000;
+/** Enough for checkpoints of a real size. A minute of upserts covers a whole round of them. */
+const ITEMS = 50_000;
 
 /** See `compareLatencies`. */
 export async function measureHalfLoad(regions, settings) {

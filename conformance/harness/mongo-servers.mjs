@@ -7,7 +7,7 @@ import { makeDataFolder, readyLine, startProcess } from './program.mjs';
 import { quit, requireProgram } from './requirements.mjs';
 
 /** For the benchmarks, whose package does not have the driver. */
-export { GridFSBucket, MongoClient } from 'mongodb';
+export { BSON, GridFSBucket, MongoClient } from 'mongodb';
 
 const EXACT_TYPES = { promoteValues: false, bsonRegExp: true };
 
@@ -20,7 +20,7 @@ export async function startOrrery(options = { regions: ['West US'] }) {
   return Object.assign(await MongoClient.connect(uri), { uri });
 }
 
-/** A connected client with the server's `uri` and `pid`. The server ends with the process. */
+/** A connected client with the server's `uri` and `pid`. The server ends at `stop`, or with the process. */
 export async function startMongod(...flags) {
   requireProgram('mongod', 'conda-forge has it in the package mongodb=7.0');
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
@@ -28,9 +28,16 @@ export async function startMongod(...flags) {
   const place = ['--dbpath', await makeDataFolder(), '--port', `${port}`, '--bind_ip', '127.0.0.1'];
   const mongod = startProcess(['mongod', ...place, '--nounixsocket', ...flags]);
   await readyLine(mongod, (line) => line.includes('Waiting for connections'));
-  mongod.child.once('exit', () => quit('mongod ended early.'));
+  const onExit = () => quit('mongod ended early.');
+  mongod.child.once('exit', onExit);
   const uri = `mongodb://127.0.0.1:${port}/?directConnection=true`;
-  return Object.assign(await MongoClient.connect(uri), { uri, pid: mongod.child.pid });
+  const client = await MongoClient.connect(uri);
+  const stop = async () => {
+    await client.close();
+    mongod.child.off('exit', onExit).kill('SIGKILL');
+    await mongod.exited;
+  };
+  return Object.assign(client, { uri, pid: mongod.child.pid, stop });
 }
 
 /** A mongod with transactions and change streams. */
