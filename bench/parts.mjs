@@ -35,6 +35,7 @@ import { measurePeerQueriesOnce, measureQueries } from './parts/queries.mjs';
 import { measureScale } from './parts/scale.mjs';
 import { measureSoak } from './parts/soak.mjs';
 import { measureStart } from './parts/start-time.mjs';
+import { measureSteadyLoad } from './parts/steady-load.mjs';
 import { measureStorage } from './parts/storage.mjs';
 import { measureTopRate } from './parts/top-rate.mjs';
 import { measureTurns } from './parts/turns.mjs';
@@ -103,6 +104,7 @@ export const TRIALS = {
   large: part(measureLarge, 'folder', 'gb', 'until'),
   cluster: part(measureCluster, 'scale', 'baseline'),
   soak: part(measureSoak, 'minutes'),
+  steadyLoad: part(measureSteadyLoad, 'minutes', 'checkout'),
   mixedTurns: part(measureMixedTurns, 'minutes', 'checkout'),
   diskUse: part(measureDiskUse, 'scale', 'checkout'),
   storage: part(measureStorage, 'scale', 'checkout'),
