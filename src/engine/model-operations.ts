@@ -248,6 +248,11 @@ export interface ScanRequest extends FeedScope {
   readonly waitMsMax?: number;
   readonly filter?: Filter | undefined;
   /**
+   * The caller drops the rows in which no member, at any depth, satisfies this by the last name of its path.
+   * A page without an order may leave them out, but counts them as rows: it ends and costs the same.
+   */
+  readonly wanted?: Filter | undefined;
+  /**
    * One path needs its range index and several need a composite index; see `ScanResult.isOrdered`. Values
    * order as in SQL. Without an order, each partition returns its items in insertion order.
    */

@@ -38,6 +38,7 @@ export { type Column, type ColumnTable, itemOfRow, RowMemo } from './columns.ts'
 export { equalTo, equalToAny, equalToManySteps, scanPath } from './equal-access.ts';
 export { conjuncts, type FilterTarget, planFilter, planFilterSteps, valueRangeOf } from './filter-access.ts';
 export { filterPaths, filterPredicate, isDecidable, isWithin } from './filter-match.ts';
+export { loadPassed, sieveOf } from './filter-sieve.ts';
 export {
   type CandidateScope,
   estimateAccess,

@@ -1,3 +1,4 @@
+import type { Sieve } from '../base/index.ts';
 import type { CompositeIndex, Coverage, Indexer, PathSegment } from '../index/index.ts';
 import { ShiftedSource } from './shifted-source.ts';
 import type {
@@ -104,6 +105,16 @@ export class JoinedSource implements QuerySource {
       for (const one of all) if (place < one.numbers.length) numbers.push(one.numbers[place] as ItemNumber);
     }
     return { numbers, isComplete: all.every(({ isComplete }) => isComplete) };
+  }
+
+  sift(numbers: readonly ItemNumber[], sieve: Sieve): number[] {
+    let all: number[] = [];
+    for (const source of this.#sources) {
+      const own = source.sift?.(numbers, sieve) ?? [];
+      if (own.length > 0)
+        all = all.length === 0 ? own : all.map((bytes, place) => bytes || (own[place] ?? 0));
+    }
+    return all;
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

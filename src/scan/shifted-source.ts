@@ -1,3 +1,4 @@
+import type { Sieve } from '../base/index.ts';
 import type {
   Cursor,
   Estimate,
@@ -76,6 +77,14 @@ export class ShiftedSource implements QuerySource {
     const members = request.members && new Set(this.#own([...request.members]));
     const found = await this.#source.nearest?.(members === undefined ? request : { ...request, members });
     return found && { ...found, numbers: found.numbers.map(this.#up) };
+  }
+
+  sift(numbers: readonly ItemNumber[], sieve: Sieve): number[] {
+    const rejected = this.#source.sift?.(this.#own(numbers), sieve) ?? [];
+    let next = 0;
+    return rejected.length === 0
+      ? []
+      : numbers.map((number) => (this.#holds(number) && rejected[next++]) || 0);
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

@@ -1,3 +1,4 @@
+import type { Sieve } from '../base/index.ts';
 import type { Indexer, ValueBlock } from '../index/index.ts';
 import type { EffectivePartitionKey, EpkRange } from '../resource/index.ts';
 
@@ -115,6 +116,11 @@ export interface QuerySource {
   readonly apart?: readonly QuerySource[];
   /** Identifies the data and its version: sources with equal `state` contain the same items. */
   readonly state: string;
+  /**
+   * Tests the items that are in memory, without loading them; see `Sieve.sift` for the result. The numbers
+   * must come from a scan of this source.
+   */
+  sift?(numbers: readonly ItemNumber[], sieve: Sieve): number[];
   /** Loads items by number; undefined for an item that does not exist in this snapshot. */
   load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]>;
   close(): Promise<void>;

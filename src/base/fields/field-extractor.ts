@@ -7,7 +7,7 @@ import { type FieldNode, type FieldPath, type FieldTree, fieldTreeOf, type Spans
 import { numberArrayIn } from './number-array.ts';
 import { scalarSearchSteps } from './scalar-search.ts';
 import { shortStringIn } from './short-strings.ts';
-import { SimdSearch } from './simd-search.ts';
+import { type SimdSearch, sharedSimd } from './simd-search.ts';
 
 export interface ExtractorOptions {
   /** Numbers come out as from `parseWithLongs`, and not as from `JSON.parse`. */
@@ -28,13 +28,6 @@ const LONG_LENGTH_MIN = 16;
 /** `readSteps` decodes a longer value in steps. */
 const VALUE_BYTES_AT_ONCE = 65_536;
 const NO_SPANS: Spans = new Int32Array(0);
-
-let processSimd: SimdSearch | null | undefined;
-
-function sharedSimd(): SimdSearch | null {
-  if (processSimd === undefined) processSimd = SimdSearch.open() ?? null;
-  return processSimd;
-}
 
 /**
  * Reads the members on some paths of stored JSON objects, and decodes nothing else (decision 026). A result

@@ -37,6 +37,53 @@
       (br_if $texts
         (i32.lt_u (local.tee $lengths (i32.add (local.get $lengths) (i32.const 4))) (local.get $count)))))
 
+  ;; For sieve.ts: the first address from $at on that may begin a name of $length bytes, or an escape of an
+  ;; ASCII character. Such a name has the byte $first, and a quote or a tilde follows it. The result is at least
+  ;; $end if there is none.
+  (func (export "findName")
+    (param $at i32) (param $end i32) (param $first i32) (param $length i32) (result i32)
+    (local $firsts v128) (local $quote v128) (local $tilde v128) (local $backslash v128) (local $zero v128)
+    (local $here v128) (local $after v128) (local $a v128) (local $b v128)
+
+    (local.set $firsts (i8x16.splat (local.get $first)))
+    (local.set $quote (i8x16.splat (i32.const 0x22)))
+    (local.set $tilde (i8x16.splat (i32.const 0x7e)))
+    (local.set $backslash (i8x16.splat (i32.const 0x5c)))
+    (local.set $zero (i8x16.splat (i32.const 0x30)))
+    (loop $blocks
+      (local.set $here (v128.load (local.get $at)))
+      (local.set $after (v128.load (i32.add (local.get $at) (local.get $length))))
+      (local.set $a
+        (v128.or
+          (v128.and
+            (i8x16.eq (local.get $here) (local.get $firsts))
+            (v128.or
+              (i8x16.eq (local.get $after) (local.get $quote))
+              (i8x16.eq (local.get $after) (local.get $tilde))))
+          (v128.and
+            (i8x16.eq (local.get $here) (local.get $backslash))
+            (i8x16.eq (v128.load offset=3 (local.get $at)) (local.get $zero)))))
+      (local.set $here (v128.load offset=16 (local.get $at)))
+      (local.set $after (v128.load offset=16 (i32.add (local.get $at) (local.get $length))))
+      (local.set $b
+        (v128.or
+          (v128.and
+            (i8x16.eq (local.get $here) (local.get $firsts))
+            (v128.or
+              (i8x16.eq (local.get $after) (local.get $quote))
+              (i8x16.eq (local.get $after) (local.get $tilde))))
+          (v128.and
+            (i8x16.eq (local.get $here) (local.get $backslash))
+            (i8x16.eq (v128.load offset=19 (local.get $at)) (local.get $zero)))))
+      (if (i8x16.bitmask (v128.or (local.get $a) (local.get $b)))
+        (then
+          (return
+            (i32.add (local.get $at)
+              (i32.ctz
+                (i32.or (i8x16.bitmask (local.get $a)) (i32.shl (i8x16.bitmask (local.get $b)) (i32.const 16))))))))
+      (br_if $blocks (i32.lt_u (local.tee $at (i32.add (local.get $at) (i32.const 32))) (local.get $end))))
+    (local.get $at))
+
   ;; Returns 0 for a text that the scalar code must search: it is cut off, or an object on a wanted path has a
   ;; name with an escape.
   (func $searchText (param $text i32) (param $end i32) (param $spans i32) (result i32)

@@ -6,6 +6,7 @@ import { SEARCH_WASM } from './search-wasm.ts';
 interface Kernel {
   readonly memory: { readonly buffer: ArrayBuffer };
   readonly search: (text: number, lengths: number, count: number, spans: number, spanBytes: number) => void;
+  readonly findName: (at: number, end: number, first: number, length: number) => number;
 }
 
 declare const WebAssembly:
@@ -18,7 +19,7 @@ declare const WebAssembly:
 
 /** A group of texts is small enough to stay in the processor's cache between its copy and its search. */
 const GROUP_TEXTS_MAX = 64;
-const GROUP_BYTES_MAX = 32_768;
+export const GROUP_BYTES_MAX = 32_768;
 /** Any item of the NoSQL API fits, with its system properties. */
 export const TEXT_BYTES_MAX: number = (2 << 20) + 65_536;
 
@@ -32,15 +33,18 @@ const SPARE_BYTES = 128;
 
 /** The SIMD kernel and its memory. No call leaves state that a later one needs, so all scans share one. */
 export class SimdSearch {
+  /** See search.wat. It takes and returns offsets in `memory`. */
+  readonly findName: Kernel['findName'];
+  readonly memory: Buffer;
   readonly #search: Kernel['search'];
-  readonly #bytes: Uint8Array;
   readonly #words: Int32Array;
   #tree: FieldTree | undefined;
 
-  private constructor({ memory, search }: Kernel) {
+  private constructor({ memory, search, findName }: Kernel) {
     assert(TEXTS_AT + TEXT_BYTES_MAX + SPARE_BYTES <= memory.buffer.byteLength, 'the longest text fits');
     this.#search = search;
-    this.#bytes = new Uint8Array(memory.buffer);
+    this.findName = findName;
+    this.memory = Buffer.from(memory.buffer);
     this.#words = new Int32Array(memory.buffer);
   }
 
@@ -68,13 +72,19 @@ export class SimdSearch {
     for (let used = 0; count < countMax; count++) {
       const text = texts[from + count] as Buffer;
       if (used + text.length > (count === 0 ? TEXT_BYTES_MAX : GROUP_BYTES_MAX)) break;
-      this.#bytes.set(text, TEXTS_AT + used);
+      this.memory.set(text, TEXTS_AT + used);
       this.#words[LENGTHS_AT / 4 + count] = text.length;
       used += text.length;
     }
     const spanWords = 2 * tree.nodes.length;
     if (count > 0) this.#search(TEXTS_AT, LENGTHS_AT, count, SPANS_AT, 4 * spanWords);
     return this.#words.subarray(SPANS_AT / 4, SPANS_AT / 4 + count * spanWords);
+  }
+
+  /** Copies up to `GROUP_BYTES_MAX` bytes to `memory` until the next call, and returns their offset there. */
+  hold(bytes: Buffer, from: number, to: number): number {
+    this.memory.set(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), TEXTS_AT);
+    return TEXTS_AT;
   }
 
   /** Writes the tree in the form that search.wat describes. */
@@ -92,9 +102,17 @@ export class SimdSearch {
       words[at + 1] = bytes.length;
       words[at + 2] = end * NODE_BYTES;
       words[at + 4] = lengths;
-      this.#bytes.set(bytes, nameAt);
+      this.memory.set(bytes, nameAt);
       nameAt += bytes.length;
     }
     this.#tree = tree;
   }
+}
+
+let processSimd: SimdSearch | null | undefined;
+
+/** The process's kernel; null if it cannot have one. */
+export function sharedSimd(): SimdSearch | null {
+  if (processSimd === undefined) processSimd = SimdSearch.open() ?? null;
+  return processSimd;
 }

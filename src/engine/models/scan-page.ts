@@ -3,7 +3,7 @@
  * candidate items passes each to `offer`. The page filters them, and counts the work for the request's
  * charge. Its `pace` says when to yield to the event loop, and when the page's time is up.
  */
-import { FieldExtractor, type Json, memoryCap } from '../../base/index.ts';
+import { FieldExtractor, type Json, memoryCap, type Sieve } from '../../base/index.ts';
 import type { Filter } from '../../resource/index.ts';
 import {
   type ColumnTable,
@@ -11,6 +11,7 @@ import {
   filterPredicate,
   PostingMeter,
   type QuerySource,
+  sieveOf,
 } from '../../scan/index.ts';
 import type { ColumnRequest, ScanRequest } from '../model-operations.ts';
 import { scanCharge } from '../requests/charge.ts';
@@ -19,6 +20,8 @@ import { compileRegex } from './filter-regex.ts';
 
 const ITEM_COUNT_DEFAULT = 100;
 const BATCH_SIZE_MAX = 128;
+/** A page that has examined fewer items is not worth a sieve of its filter. */
+const SIFTED_AFTER = 16;
 const NO_FILTER: Filter = { kind: 'and', terms: [] };
 
 /** Collects the rows of one page of a scan, within its limits of count, size and time. */
@@ -50,12 +53,22 @@ export class ScanPage {
   #test: { readonly fields: FieldExtractor; readonly matches: (item: Json) => boolean } | undefined;
   /** The current batch of `fill`, until the filter tests its first entry. */
   #batch: readonly unknown[] | undefined;
+  readonly #wanted: Filter | undefined;
+  #sieves: Map<Filter, Sieve | undefined> | undefined;
 
   constructor(
-    { filter = NO_FILTER, countOnly = false, itemCountMax = -1, columns, skipsLookAhead }: ScanRequest,
+    {
+      filter = NO_FILTER,
+      countOnly = false,
+      itemCountMax = -1,
+      columns,
+      skipsLookAhead,
+      wanted,
+    }: ScanRequest,
     pace: Pace,
   ) {
     this.filter = filter;
+    this.#wanted = wanted;
     this.columns = columns;
     this.pace = pace;
     this.meter = new PostingMeter(pace);
@@ -105,6 +118,25 @@ export class ScanPage {
     this.examinedCount++;
     this.examinedBytes += text.length;
     if (isMatch || this.filter === NO_FILTER || this.#matches(text)) this.add(text);
+  }
+
+  /** The sieve for items that `offer` would get with this `isMatch`; undefined if there is none. */
+  sieveFor(isMatch: boolean): Sieve | undefined {
+    const isRow = isMatch || this.filter === NO_FILTER;
+    const filter = isRow ? this.#wanted : this.filter;
+    if (filter === undefined || (!isRow && this.examinedCount < SIFTED_AFTER)) return undefined;
+    this.#sieves ??= new Map();
+    if (!this.#sieves.has(filter)) this.#sieves.set(filter, sieveOf(filter));
+    return this.#sieves.get(filter);
+  }
+
+  /** Counts an item that the sieve has rejected, as `offer` would count it. */
+  passOver(bytes: number, isMatch: boolean): void {
+    this.examinedCount++;
+    this.examinedBytes += bytes;
+    if (!isMatch && this.filter !== NO_FILTER) return;
+    this.count++;
+    if (!this.isCountOnly) this.#bytes += bytes;
   }
 
   #matches(text: Buffer): boolean {

@@ -14,6 +14,7 @@ import {
   type Gathered,
   gatherCandidates,
   type ItemNumber,
+  loadPassed,
   NOTHING,
   planFilter,
   type SourceItem,
@@ -63,8 +64,10 @@ export async function scanUnordered(
         numbersOf(candidates, () => COUNT_BATCH_SIZE),
         () => page.count++,
       );
-    const last = await page.fill(itemsOf(candidates, scope, page), (item) => {
-      if (isInScope(item, scope)) page.offer(item.text, candidates.isExact);
+    const load = (numbers: ItemNumber[]) => loadSifted(numbers, candidates, scope, page);
+    const last = await page.fill(batchesOf(candidates, scope, page, load), (item) => {
+      if (item instanceof Rejected) page.passOver(item.bytes, candidates.isExact);
+      else if (isInScope(item, scope)) page.offer(item.text, candidates.isExact);
     });
     return last?.number;
   } finally {
@@ -108,14 +111,46 @@ async function* numbersOf(candidates: Candidates, batchSize: () => number): Asyn
   }
 }
 
-export async function* itemsOf(
+export function itemsOf(
+  candidates: Candidates,
+  scope: CandidateScope,
+  page: ScanPage,
+): AsyncGenerator<SourceItem[]> {
+  return batchesOf(candidates, scope, page, (numbers) => scope.source.load(numbers));
+}
+
+async function* batchesOf<T>(
   candidates: Candidates,
   { source }: CandidateScope,
   page: ScanPage,
-): AsyncGenerator<SourceItem[]> {
+  load: (numbers: ItemNumber[]) => Promise<(T | undefined)[]>,
+): AsyncGenerator<T[]> {
   for await (const numbers of numbersOf(candidates, () => page.loadSize(source))) {
     const countBefore = page.count;
-    yield (await source.load(numbers)).filter((item) => item !== undefined);
+    yield (await load(numbers)).filter((item) => item !== undefined);
     candidates.observe?.(numbers.length, page.count - countBefore);
   }
+}
+
+/** An item that a sieve has spared the page from loading. */
+class Rejected {
+  readonly number: ItemNumber;
+  readonly bytes: number;
+
+  constructor(number: ItemNumber, bytes: number) {
+    this.number = number;
+    this.bytes = bytes;
+  }
+}
+
+function loadSifted(
+  numbers: ItemNumber[],
+  { isExact, isConfined }: Candidates,
+  { source, epkRange }: CandidateScope,
+  page: ScanPage,
+): Promise<(SourceItem | Rejected | undefined)[]> {
+  // The page does not count an item outside its key range, and only a loaded item tells its key.
+  const sieve = isConfined || epkRange === undefined ? page.sieveFor(isExact) : undefined;
+  const rejected = (sieve && source.sift?.(numbers, sieve)) ?? [];
+  return loadPassed(numbers, rejected, source, (number, bytes) => new Rejected(number, bytes));
 }

@@ -1,4 +1,4 @@
-import { ByteSlabs, fmix32, unsharedBytes } from '../../base/index.ts';
+import { assert, ByteSlabs, fmix32, type TextSpan, unsharedBytes } from '../../base/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
 import { HintTable, neighbourOf } from './hint-table.ts';
@@ -12,6 +12,8 @@ const ADDRESSES_SHARE = 1 / 32;
 /** A full cache admits one miss in this many: a scan then evicts little, and a hot item soon gets in. */
 const MISSES_PER_ADMISSION = 16;
 const FREE_SLABS_MAX = 8;
+/** A record takes a multiple of this, so that the next version of its item usually fits its hole. */
+const ROOM_STEP_BYTES = 64;
 /**
  * The step between a region's consecutive item numbers, and how many of them hash to neighbouring buckets.
  */
@@ -33,11 +35,21 @@ interface Slab {
   readonly live: Map<number, number>;
   /** A reader may still have a view of it, so its memory must not be reused. */
   isLent: boolean;
+  /** The offsets of deleted records, by the room that they took. A lent slab has none. */
+  readonly holes: Map<number, number[]>;
+}
+
+interface Place {
+  readonly slab: Slab;
+  readonly at: number;
 }
 
 /**
  * Document records by owner (a partition) and item number. They are appended to slabs outside the JavaScript
  * heap, so the garbage collector sees no object per item. The oldest slab is evicted first.
+ *
+ * A new record fills the hole of a deleted one if it can. Otherwise updates would keep allocating slabs, and
+ * V8 answers new buffers with major collections.
  */
 export class DocumentCache {
   readonly #bytesMax: number;
@@ -46,6 +58,8 @@ export class DocumentCache {
   readonly #slabs = new Map<number, Slab>();
   /** Evicted slabs are reused, because allocating buffers triggers major collections (decision 007). */
   readonly #free: Buffer[] = [];
+  /** By the room of a hole: the slabs that have one. */
+  readonly #withHoles = new Map<number, Set<Slab>>();
   readonly #copies = new ByteSlabs();
   #filling: Slab | undefined;
   #oldestId = 1;
@@ -65,7 +79,7 @@ export class DocumentCache {
 
   /**
    * The document, unless it was cached with a `since` after `asOf`. A view saves a copy, but keeps its whole
-   * slab in memory for as long as the caller keeps it.
+   * slab in memory for as long as the caller keeps it, and no hole of that slab is filled again.
    */
   get(owner: number, number: Incarnation, asOf: number, as: 'view' | 'copy'): StoredDocument | undefined {
     const found = this.#find(owner, number);
@@ -81,6 +95,7 @@ export class DocumentCache {
       bytes.copy(copy, 0, start, end);
       return StoredDocument.of(number, copy, lsn);
     }
+    if (!slab.isLent) this.#forgetHoles(slab);
     slab.isLent = true;
     const textStart = view.getUint32(at + FIELD.textStart);
     const isUnindexed = view.getUint8(at + FIELD.isUnindexed) === 1;
@@ -91,6 +106,18 @@ export class DocumentCache {
   has(owner: number, number: Incarnation, asOf: number): boolean {
     const found = this.#find(owner, number);
     return found !== undefined && found.slab.view.getFloat64(found.at + FIELD.since) <= asOf;
+  }
+
+  /** Points `span` at the text of the document, until the cache next changes. False if `get` finds none. */
+  locate(owner: number, number: Incarnation, asOf: number, span: TextSpan): boolean {
+    const found = this.#find(owner, number);
+    if (found === undefined) return false;
+    const { slab, at } = found;
+    const { view } = slab;
+    span.bytes = slab.bytes;
+    span.from = view.getUint32(at + FIELD.textStart);
+    span.to = view.getUint32(at + FIELD.end);
+    return view.getFloat64(at + FIELD.since) <= asOf;
   }
 
   /** Counts a miss, and says whether a document of `length` bytes is to be cached. */
@@ -112,15 +139,15 @@ export class DocumentCache {
     this.delete(owner, number);
     const length = HEADER_BYTES + record.length;
     if (length > this.#bytesMax / SLABS_MIN) return;
-    const slab = this.copies(record) ? this.#slabFor(length) : this.#slabOf(record);
-    const { view, used: at } = slab;
-    slab.used += slab.isLarge ? record.length : length;
+    const { slab, at } = this.copies(record) ? this.#placeFor(roomOf(length)) : this.#slabOf(record);
+    const { view } = slab;
+    const end = slab.isLarge ? record.length : at + length;
     view.setFloat64(at + FIELD.number, number);
     view.setFloat64(at + FIELD.since, since);
     view.setFloat64(at + FIELD.lsn, lsn);
     view.setUint32(at + FIELD.owner, owner);
-    view.setUint32(at + FIELD.textStart, slab.used - text.length);
-    view.setUint32(at + FIELD.end, slab.used);
+    view.setUint32(at + FIELD.textStart, end - text.length);
+    view.setUint32(at + FIELD.end, end);
     view.setUint8(at + FIELD.isUnindexed, layout.isUnindexed ? 1 : 0);
     if (!slab.isLarge) slab.bytes.set(record, at + HEADER_BYTES);
     slab.live.set(owner, (slab.live.get(owner) ?? 0) + 1);
@@ -128,9 +155,11 @@ export class DocumentCache {
   }
 
   delete(owner: number, number: Incarnation): void {
-    const slab = this.#find(owner, number)?.slab;
-    if (slab === undefined) return;
+    const found = this.#find(owner, number);
+    if (found === undefined) return;
+    const { slab } = found;
     this.#addresses.delete(hashOf(owner, number));
+    if (!slab.isLent && !slab.isLarge) this.#noteHole(found);
     const live = (slab.live.get(owner) ?? 0) - 1;
     if (live > 0) slab.live.set(owner, live);
     else this.#leave(slab, owner);
@@ -141,7 +170,7 @@ export class DocumentCache {
     for (const slab of this.#slabs.values()) this.#leave(slab, owner);
   }
 
-  #find(owner: number, number: Incarnation): { slab: Slab; at: number } | undefined {
+  #find(owner: number, number: Incarnation): Place | undefined {
     const address = this.#addresses.get(hashOf(owner, number));
     if (address === undefined) return undefined;
     const slab = this.#slabs.get(Math.floor(address / SLAB_BYTES_MAX));
@@ -160,6 +189,39 @@ export class DocumentCache {
     if (slab.live.size === 0) this.#evict(slab);
   }
 
+  #noteHole({ slab, at }: Place): void {
+    const room = roomOf(slab.view.getUint32(at + FIELD.end) - at);
+    const offsets = slab.holes.get(room);
+    if (offsets !== undefined) offsets.push(at);
+    else {
+      slab.holes.set(room, [at]);
+      this.#withHoles.set(room, (this.#withHoles.get(room) ?? new Set<Slab>()).add(slab));
+    }
+  }
+
+  #forgetHoles(slab: Slab): void {
+    for (const room of slab.holes.keys()) this.#withHoles.get(room)?.delete(slab);
+    slab.holes.clear();
+  }
+
+  /** Holes fill in the order in which they came, so items that are updated in order stay neighbours. */
+  #placeFor(room: number): Place {
+    const slabs = this.#withHoles.get(room);
+    for (const slab of slabs ?? []) {
+      const offsets = slab.holes.get(room) ?? [];
+      const at = offsets.shift();
+      assert(at !== undefined && !slab.isLent, 'a listed slab has a hole that no reader can see');
+      if (offsets.length === 0) {
+        slab.holes.delete(room);
+        slabs?.delete(slab);
+      }
+      return { slab, at };
+    }
+    const slab = this.#slabFor(room);
+    slab.used += room;
+    return { slab, at: slab.used - room };
+  }
+
   #slabFor(length: number): Slab {
     if (this.#filling !== undefined && this.#filling.used + length <= this.#slabBytes) return this.#filling;
     this.#makeRoom(this.#slabBytes);
@@ -168,9 +230,10 @@ export class DocumentCache {
     return this.#filling;
   }
 
-  #slabOf(record: Buffer): Slab {
+  #slabOf(record: Buffer): Place {
     this.#makeRoom(record.length);
-    return this.#add(unsharedBytes(record), new DataView(new ArrayBuffer(HEADER_BYTES)), true);
+    const slab = this.#add(unsharedBytes(record), new DataView(new ArrayBuffer(HEADER_BYTES)), true);
+    return { slab, at: 0 };
   }
 
   #makeRoom(length: number): void {
@@ -181,7 +244,16 @@ export class DocumentCache {
   }
 
   #add(bytes: Buffer, view: DataView, isLarge: boolean): Slab {
-    const slab: Slab = { id: this.#nextId++, bytes, view, isLarge, used: 0, live: new Map(), isLent: false };
+    const slab: Slab = {
+      id: this.#nextId++,
+      bytes,
+      view,
+      isLarge,
+      used: 0,
+      live: new Map(),
+      isLent: false,
+      holes: new Map(),
+    };
     this.#slabs.set(slab.id, slab);
     this.#bytes += bytes.length;
     return slab;
@@ -190,10 +262,15 @@ export class DocumentCache {
   #evict(slab: Slab): void {
     const { id, bytes, isLarge, isLent } = slab;
     this.#slabs.delete(id);
+    this.#forgetHoles(slab);
     this.#bytes -= bytes.length;
     if (slab === this.#filling) this.#filling = undefined;
     if (!isLent && !isLarge && this.#free.length < FREE_SLABS_MAX) this.#free.push(bytes);
   }
+}
+
+function roomOf(length: number): number {
+  return (length + ROOM_STEP_BYTES - 1) & -ROOM_STEP_BYTES;
 }
 
 /** A region's consecutive items get neighbouring buckets, so the processor can prefetch them for a scan. */

@@ -6,7 +6,14 @@
  *
  * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
  */
-import { ByteWriter, fmix32, hashText, unsharedBytes, WeightedCache } from '../../base/index.ts';
+import {
+  ByteWriter,
+  fmix32,
+  hashText,
+  type TextSpan,
+  unsharedBytes,
+  WeightedCache,
+} from '../../base/index.ts';
 import {
   bytesOfSteps,
   type Incarnation,
@@ -146,8 +153,13 @@ export class PartitionCache {
   }
 
   /** The cached document for a snapshot that was taken when `flushes` flushes had begun. */
-  document(number: Incarnation, flushes: number): StoredDocument | undefined {
-    return this.#shared.documents.get(this.#owner, number, flushes, 'view');
+  document(number: Incarnation, flushes: number, as: 'view' | 'copy' = 'view'): StoredDocument | undefined {
+    return this.#shared.documents.get(this.#owner, number, flushes, as);
+  }
+
+  /** Points `span` at the text that `document` would give; false if it would give none. */
+  locate(number: Incarnation, flushes: number, span: TextSpan): boolean {
+    return this.#shared.documents.locate(this.#owner, number, flushes, span);
   }
 
   /** Whether `document` would find it. */

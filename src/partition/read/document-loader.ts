@@ -1,5 +1,7 @@
+import type { TextSpan } from '../../base/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
+import type { SourceItem } from '../../scan/index.ts';
 import type { StoreSnapshot } from '../../store/index.ts';
 import type { PartitionCache } from '../cache/item-cache.ts';
 import { documentKey } from '../codec/store-key.ts';
@@ -8,6 +10,8 @@ import type { PartitionReader } from '../partition-reader.ts';
 
 /** Up to this many reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;
+/** Up to this many cached documents are copied, because a view keeps its slab's holes from being filled. */
+const COPIES_MAX = 4;
 
 /** `areCached` samples this many numbers of a batch. */
 const SAMPLE_SIZE = 16;
@@ -47,15 +51,25 @@ export class DocumentLoader {
     if (!this.#cache.has(document.number, this.#flushes)) this.#cache.offer(document, this.#flushes);
   }
 
+  /** Points `span` at the text of a document that is cached, or that a cursor has `read`; false if there is none. */
+  locate(number: Incarnation, span: TextSpan, read: Pick<SourceItem, 'text'> | undefined): boolean {
+    if (read === undefined) return this.#cache.locate(number, this.#flushes, span);
+    span.bytes = read.text;
+    span.from = 0;
+    span.to = read.text.length;
+    return true;
+  }
+
   /**
    * A document for each number that is given and stored. Misses are read in one batch, in key order.
    * Never ask for an item that was dirty when the snapshot was taken: its old version would be cached.
    */
   async load(numbers: readonly (Incarnation | undefined)[]): Promise<(StoredDocument | undefined)[]> {
     const misses: { number: Incarnation; place: number }[] = [];
+    const as = numbers.length > COPIES_MAX ? 'view' : 'copy';
     const documents = numbers.map((number, place) => {
       if (number === undefined) return undefined;
-      const cached = this.#cache.document(number, this.#flushes);
+      const cached = this.#cache.document(number, this.#flushes, as);
       if (cached === undefined) misses.push({ number, place });
       return cached;
     });

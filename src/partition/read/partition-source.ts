@@ -2,6 +2,7 @@
  * The `QuerySource` of a partition: a store snapshot, overlaid with the items that were dirty at that moment.
  * A dirty item hides the stored version under its old number, and appears under its new number.
  */
+import type { Sieve } from '../../base/index.ts';
 import { ARRAY_ELEMENT, type Indexer } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
@@ -330,6 +331,13 @@ class PartitionSource implements QuerySource {
 
   nearest(request: NearestRequest): Promise<Nearest | undefined> {
     return this.#vectors.nearest(this.indexer.vectors ?? [], request);
+  }
+
+  sift(numbers: readonly ItemNumber[], sieve: Sieve): number[] {
+    return sieve.sift(numbers, (number, span) => {
+      const isStored = !this.#hidden.has(number) && !this.#dirty.has(number);
+      return isStored && this.#documents.locate(number, span, this.#met.get(number));
+    });
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

@@ -42,6 +42,7 @@ import { checkResumeFilter, resumePosition } from './ordered/resume-filter.ts';
 import { executeSorted } from './ordered/sorted-execution.ts';
 import { executeFused } from './ranked/fused-execution.ts';
 import { executeRanked } from './ranked/ranked-execution.ts';
+import { loadCandidates } from './sifted-load.ts';
 
 /** The item numbers skipped at once for OFFSET. */
 const COUNT_CHUNK = 1_024;
@@ -302,7 +303,7 @@ async function consumeChunk(
   if (numbers.length === 0) return true;
   const { isExact, isConfined } = candidates;
   execution.frame.functions.forget();
-  const items = await execution.load(numbers);
+  const items = await loadCandidates(execution, numbers, isExact);
   let kept = 0;
   for (let i = 0; i < items.length; i++) {
     if (execution.rows.isReplaying)

@@ -1,3 +1,4 @@
+import type { Sieve } from '../../base/index.ts';
 import {
   type IndexScan,
   type IndexScope,
@@ -91,6 +92,16 @@ export class MeteredSource implements QuerySource {
     const found = await this.#trace.waiting(read, async () => this.#source.nearest?.(request));
     read.entries += found?.numbers.length ?? 0;
     return found;
+  }
+
+  sift(numbers: readonly ItemNumber[], sieve: Sieve): number[] {
+    const rejected = this.#source.sift?.(numbers, sieve) ?? [];
+    const read = this.#trace.begin('item load');
+    for (const bytes of rejected) {
+      read.entries += Math.sign(bytes);
+      read.bytes += bytes;
+    }
+    return rejected;
   }
 
   async load(numbers: readonly ItemNumber[]): Promise<(SourceItem | undefined)[]> {

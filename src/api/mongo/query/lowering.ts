@@ -57,7 +57,7 @@ export function conjunctsOf(filter: Doc, into = new Map<string, Operator[]>()): 
 
 /** Undefined if no operator can use an index. */
 export function lowerField(
-  paths: FieldPaths,
+  paths: Pick<FieldPaths, 'direct' | 'inArrays'>,
   operators: readonly Operator[],
   isCollated: boolean,
 ): Filter | undefined {

@@ -12,6 +12,7 @@ import {
   type ScanResult,
   type SortedRequest,
 } from '../../../engine/index.ts';
+import type { Filter } from '../../../resource/index.ts';
 import { scanPages } from '../../protocol/index.ts';
 import { type Doc, fromItem, fromProperties, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
@@ -28,6 +29,7 @@ import { Plan, type QueryOptions } from './plan.ts';
 import { QueryStats } from './read-work.ts';
 import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
 import { sentOptions, withItem } from './sent-items.ts';
+import { wantedMembers } from './wanted-members.ts';
 
 /** Pages grow, so that a small limit reads little and a long scan makes few requests. */
 const FIRST_PAGE_ITEMS = 128;
@@ -278,7 +280,10 @@ export class Query {
     return page;
   }
 
-  /** The engine's pages within the plan's partition; `scan` overrides the plan's filter. */
+  /**
+   * The engine's pages within the plan's partition; `scan` overrides the plan's filter. They may count rows
+   * that they leave out, because those do not match.
+   */
   async *pages(firstItems: number, scan: ScanOptions): AsyncIterable<ScanResult> {
     const { operation, collection, plan } = this;
     if (collection === undefined || plan === undefined) return;
@@ -293,14 +298,17 @@ export class Query {
       ...scan,
     };
     const nextSize = (size = firstItems): number => (size > 0 ? Math.min(size * 4, PAGE_ITEMS_MAX) : size);
-    for await (const page of scanPages(scannerOf(operation), request, {
-      payer: operation,
-      nextSize,
-    })) {
+    const scanner = scannerOf(operation);
+    let wanted: Filter | undefined;
+    // Most queries end with their first page, and the report of a slow one samples the rows of that page.
+    const sifting = { scan: (next: ScanRequest) => scanner.scan(wanted ? { wanted, ...next } : next) };
+    for await (const page of scanPages(sifting, request, { payer: operation, nextSize })) {
       operation.work.examined += page.examinedCount;
       if (page.continuation !== undefined) operation.noteStep();
       yield page;
-      if (page.continuation !== undefined) await operation.pause();
+      if (page.continuation === undefined) return;
+      wanted ??= wantedMembers(this.options.filter, this.options.context.collation !== undefined);
+      await operation.pause();
     }
   }
 

@@ -42,6 +42,7 @@ import type { QueryPage } from '../execute-options.ts';
 import type { Execution } from '../execution.ts';
 import { parseItemSteps } from '../item-reader.ts';
 import { ENTRY_BYTES } from '../query-memory.ts';
+import { loadCandidates } from '../sifted-load.ts';
 import { ColumnAggregator } from './column-aggregator.ts';
 import { countUpTo, positionBehind, sortRows } from './group-order.ts';
 import { aggregateFromIndex, type Reply } from './index-aggregates.ts';
@@ -265,7 +266,7 @@ async function addChunk(
 ): Promise<void> {
   const { isExact, isConfined } = candidates;
   execution.frame.functions.forget();
-  const items = await execution.load(numbers);
+  const items = await loadCandidates(execution, numbers, isExact);
   let kept = 0;
   for (const item of items) {
     if (item === undefined) continue;

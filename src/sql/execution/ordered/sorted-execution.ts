@@ -19,6 +19,7 @@ import type { Continuation, OrderPosition } from '../continuation.ts';
 import type { QueryPage } from '../execute-options.ts';
 import type { Execution } from '../execution.ts';
 import { ENTRY_BYTES, sizeOf } from '../query-memory.ts';
+import { loadCandidates } from '../sifted-load.ts';
 import { type CompositeWalk, readCompositePass } from './composite-pass.ts';
 import { KNOWN_MAX, knownItems, marksOf } from './known-items.ts';
 import {
@@ -160,7 +161,7 @@ async function readPass(
       const want = execution.nextChunk(false);
       const numbers = await candidates.numbers.next(want);
       let hits = 0;
-      for (const item of await execution.load(numbers)) {
+      for (const item of await loadCandidates(execution, numbers, candidates.isExact)) {
         if (item === undefined) continue;
         const known = { isExact: candidates.isExact, isConfined: candidates.isConfined, isParsed: true };
         const evaluated = execution.evaluate(() =>
