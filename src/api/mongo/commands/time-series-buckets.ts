@@ -23,7 +23,7 @@ import { type TimeSeries, timeOf } from '../catalog/time-series.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Command, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
-import { sliced } from '../query/ordering.ts';
+import { sliced } from '../query/light-batches.ts';
 import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
 import { insertDocument, withId } from '../write/documents.ts';

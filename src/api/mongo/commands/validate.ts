@@ -90,7 +90,7 @@ async function walk(query: Query, request: SortedRequest, take: (item: JsonObjec
   let count = 0;
   let continuation: string | undefined;
   do {
-    const page = await query.sortedPage(request, request.rows === 'none' ? -1 : PAGE_ITEMS, continuation);
+    const page = await query.sortedPage(request, request.rows === 'none' ? -1 : PAGE_ITEMS, { continuation });
     if (page.sorted?.isRefused)
       throw new MongoError('QueryPlanKilled', 'An index was dropped during validate');
     for (const row of page.rows) take(JSON.parse(row.toString()) as JsonObject);

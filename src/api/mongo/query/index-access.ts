@@ -251,20 +251,23 @@ function orderOf(
     if (isMultikey(part) && fields.some(isConfined)) break;
     const isFlipped = toNumber(direction) < 0 !== sorted.definition.parts[part]?.isDescending;
     if (!isConstant(part)) {
-      const between = Array.from({ length: Math.max(0, part - next) }, (_, at) => next + at);
-      const isReached = first < 0 ? between.every((at) => arePoints(bounds[at])) : between.every(isConstant);
-      if (part < next || !isReached || (reverse ?? isFlipped) !== isFlipped) break;
-      [first, next, reverse] = [first < 0 ? part : first, part + 1, isFlipped];
+      while (next < part && (first < 0 ? arePoints(bounds[next]) : isConstant(next))) next++;
+      if (next !== part || (reverse ?? isFlipped) !== isFlipped) break;
+      if (first < 0) first = part;
+      next = part + 1;
+      reverse = isFlipped;
     }
     parts.push({ part, isFlipped });
   }
   const leading = bounds.slice(0, Math.max(0, first)) as KeyIntervals[];
   if (parts.length === 0 || leading.reduce((count, { length }) => count * length, 1) > MERGED_MAX)
     return undefined;
-  const prefixes = leading.reduce<KeyInterval[][]>(
-    (heads, points) => heads.flatMap((head) => points.map((point) => [...head, point])),
-    [[]],
-  );
+  let prefixes: KeyInterval[][] = [[]];
+  for (const points of leading) {
+    const longer: KeyInterval[][] = [];
+    for (const head of prefixes) for (const point of points) longer.push([...head, point]);
+    prefixes = longer;
+  }
   return { parts, reverse: reverse ?? false, prefixes };
 }
 

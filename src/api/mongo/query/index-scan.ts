@@ -5,7 +5,13 @@
  * assumes the traits that it last saw. If the index has gained others, the engine refuses the request and
  * reports them, and the planner starts again.
  */
-import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../../../engine/index.ts';
+import type {
+  IndexTraits,
+  ScanRequest,
+  ScanResult,
+  SortedBranch,
+  SortedRequest,
+} from '../../../engine/index.ts';
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
@@ -23,7 +29,13 @@ import { filterOfNear } from './search-bounds.ts';
 interface ScannedQuery extends QueryRecord {
   readonly operation: Operation;
   readonly matcher: Matcher;
-  sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult>;
+  sortedPage(sorted: SortedRequest, itemCountMax: number, place?: PagePlace): Promise<ScanResult>;
+}
+
+/** See `ScanRequest`. */
+export interface PagePlace {
+  readonly continuation?: string | undefined;
+  readonly endsWhenFull?: boolean;
 }
 
 /** What the caller will do with the documents. */
@@ -31,6 +43,8 @@ export interface Wanted {
   readonly sort?: Doc | undefined;
   /** How many documents the caller will probably take. */
   readonly limit?: number | undefined;
+  /** The caller takes no more than `limit`. */
+  readonly stopsAtLimit?: boolean;
   /** The only dotted paths that the caller reads. A caller that sets this must not modify documents. */
   readonly fields?: Iterable<string> | undefined;
   /** The caller drops this many results unread, so they may be empty documents. */
@@ -64,6 +78,8 @@ export interface IndexScan {
   /** If set, the pages run against the sort, to find the last document of each group first. */
   readonly isReversed: boolean;
   readonly pages: AsyncIterable<IndexPage>;
+  /** Set if `pages` has only this page's rows, none of them skipped. */
+  readonly allRows: readonly Buffer[] | undefined;
   /** The pages of the access's `unordered` branches. */
   readonly unorderedPages: () => AsyncIterable<IndexPage>;
   /** An unordered plan that reads fewer entries, to switch to if this plan does not reach the limit early. */
@@ -93,12 +109,9 @@ export async function openIndexScan(query: ScannedQuery, wanted: Wanted): Promis
   const { plan } = query;
   if (plan === undefined || plan.key !== undefined) return undefined;
   const { ring } = wanted;
-  const planning = {
-    views: ring ? [ring.view] : plan.sortedViews,
-    sort: wanted.sort,
-    traitsOf,
-    ...plan.request,
-  };
+  const { conjunction, collationName, isHinted, within } = plan.request;
+  const views = ring ? [ring.view] : plan.sortedViews;
+  const planning = { views, sort: wanted.sort, traitsOf, conjunction, collationName, isHinted, within };
   const { near } = query.matcher;
   if (near) conjunctionOf(ring?.filter ?? filterOfNear(plan.searchViews, near), planning.conjunction);
   // Each retry has learned of another trait, or of an index that is still being built.
@@ -168,7 +181,9 @@ async function refreshTraits(query: ScannedQuery, planning: Planning): Promise<S
 }
 
 function assumedOf(views: readonly SortedView[]): SortedRequest['assumed'] {
-  return Object.fromEntries(views.map((view) => [view.sorted.name, traitsOf(view)]));
+  const assumed: Record<string, IndexTraits> = {};
+  for (const view of views) assumed[view.sorted.name] = traitsOf(view);
+  return assumed;
 }
 
 function learn(views: readonly SortedView[], { sorted }: ScanResult): void {
@@ -264,7 +279,14 @@ async function open(
   const skip = maySkip && (wanted.skip ?? 0) >= SKIP_MIN ? (wanted.skip as number) : 0;
   const sizes = pageSizes(expected && expected - skip, isCounted);
   const paging = { request: sorted, sizes, skip };
-  const first = await nextPage(query, paging, 0);
+  // If the entries are the results, a full first page is all that the caller takes, and needs no continuation.
+  const endsWhenFull =
+    wanted.stopsAtLimit === true &&
+    sizes(0) === wanted.limit &&
+    skip === 0 &&
+    shortcuts.distinctParts === undefined &&
+    isLiteral(query, access, wanted);
+  const first = await nextPage(query, paging, 0, { endsWhenFull });
   learn(access.views, first);
   if (first.sorted?.isRefused) return first;
   query.stats.access = access;
@@ -281,6 +303,7 @@ async function open(
     isReversed,
     fallback,
     pages: wanted.isDistinct && access.unordered.length > 0 ? chained(pages, unorderedPages()) : pages,
+    allRows: first.continuation === undefined && skip === 0 && !wanted.isDistinct ? first.rows : undefined,
     unorderedPages,
   };
 }
@@ -306,10 +329,10 @@ function nextPage(
   query: ScannedQuery,
   { request, sizes, skip }: Paging,
   read: number,
-  from?: string,
+  place?: PagePlace,
 ): Promise<ScanResult> {
-  if (read >= skip) return query.sortedPage(request, sizes(read - skip), from);
-  return query.sortedPage({ ...request, rows: 'none' }, Math.min(skip - read, SKIPPED_PAGE_MAX), from);
+  if (read >= skip) return query.sortedPage(request, sizes(read - skip), place);
+  return query.sortedPage({ ...request, rows: 'none' }, Math.min(skip - read, SKIPPED_PAGE_MAX), place);
 }
 
 /**
@@ -342,7 +365,9 @@ async function* pagesOf(query: ScannedQuery, paging: Paging, first?: ScanResult)
     read += page.count;
     await query.operation.pause();
     const skipped = request.skipped && (newest.size <= SKIPPED_MAX ? [...newest] : []);
-    page = await nextPage(query, { ...paging, request: { ...request, skipped } }, read, page.continuation);
+    page = await nextPage(query, { ...paging, request: { ...request, skipped } }, read, {
+      continuation: page.continuation,
+    });
   }
 }
 

@@ -5,6 +5,7 @@ import { compileSort, type SortOrder } from '../match/index.ts';
 import { type Batches, runPlanned } from '../pipeline/index.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
 import { sortKeyOf } from './key-bounds.ts';
+import { LazyBatches } from './light-batches.ts';
 import type { Query } from './query.ts';
 import { stageContext } from './stage-context.ts';
 
@@ -15,7 +16,7 @@ const STORED_ROWS_MAX = 1_024;
 /** No sort key can name this field, because of its dot. */
 const STORED_ROW = 'stored.row';
 
-type Sorting = Wanted & { readonly sort: Doc };
+export type Sorting = Wanted & { readonly sort: Doc };
 
 export function sortInMemory(
   { operation, options }: Query,
@@ -51,25 +52,28 @@ export async function* sortMatches(
 }
 
 /** The documents of an index scan in sort order. Only the first `limit` of them are guaranteed. */
-export async function* sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
+export function sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): Batches {
   const { sort, limit } = wanted;
   const { access, fallback } = scan;
   const hasTies = access.orderedFields < sort.size || access.cutAt !== undefined;
   const isFinal = !hasTies && access.unordered.length === 0;
-  if (access.orderedFields === 0) return yield* sortMatches(query, wanted, scan.pages);
-  let input = isFinal ? query.resultsOf(scan) : query.documentsOf(scan.pages);
-  if (fallback !== undefined && limit !== undefined && limit <= HELD_MAX) {
+  if (access.orderedFields === 0) return sortMatches(query, wanted, scan.pages);
+  const input = isFinal ? query.resultsOf(scan) : query.documentsOf(scan.pages);
+  const finish = (batches: Batches): Batches => {
+    if (isFinal) return batches;
+    const order = compileSort(sort, query.options.context);
+    const untied = hasTies ? sortRuns(query, batches, wanted, runKeyOf(scan, order)) : batches;
+    if (access.unordered.length === 0) return untied;
+    return merged(untied, sortInMemory(query, query.documentsOf(scan.unorderedPages()), sort, limit), order);
+  };
+  if (fallback === undefined || limit === undefined || limit > HELD_MAX) return finish(input);
+  return new LazyBatches(async () => {
     const started = await withinBudget(query, input, limit, fallback.entries / 2);
-    const other = started ? undefined : await openIndexScan(query, { ...wanted, access: fallback.access });
-    if (other !== undefined) return yield* sortedByIndex(query, { ...other, fallback: undefined }, wanted);
-    if (started === undefined) return yield* sortInMemory(query, query.batches(), sort, limit);
-    input = started;
-  }
-  if (isFinal) return yield* input;
-  const order = compileSort(sort, query.options.context);
-  if (hasTies) input = sortRuns(query, input, wanted, runKeyOf(scan, order));
-  if (access.unordered.length === 0) return yield* input;
-  yield* merged(input, sortInMemory(query, query.documentsOf(scan.unorderedPages()), sort, limit), order);
+    if (started !== undefined) return finish(started);
+    const other = await openIndexScan(query, { ...wanted, access: fallback.access });
+    if (other === undefined) return sortInMemory(query, query.batches(), sort, limit);
+    return sortedByIndex(query, { ...other, fallback: undefined }, wanted);
+  });
 }
 
 /**

@@ -12,16 +12,15 @@ const COUNTERS_SWEPT = 1_024;
 
 /** For each region, the commands that have used an index, by collection rid and index name. */
 const counters = new WeakMap<Services['activity'], Map<string, Map<string, number>>>();
-const counted = new WeakMap<Operation, Set<Index>>();
 
 /** Counts an index once for each command. */
 export function noteUse(
   { operation, collection }: { readonly operation: Operation; readonly collection: Collection | undefined },
   index: Index,
 ): void {
-  const noted = counted.get(operation) ?? new Set();
-  if (collection === undefined || noted.has(index) || operation.work.isExplained) return;
-  counted.set(operation, noted.add(index));
+  const { usedIndexes, isExplained } = operation.work;
+  if (collection === undefined || usedIndexes.includes(index) || isExplained) return;
+  usedIndexes.push(index);
   const { services } = operation;
   const all = counters.get(services.activity) ?? new Map<string, Map<string, number>>();
   let own = all.get(collection.record.rid);

@@ -19,7 +19,8 @@ import type { Reshape } from '../projection/index.ts';
 import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
 import { openIndexScan, pagesBackwards, type Wanted } from './index-scan.ts';
-import { sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
+import { type Sorting, sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
+import { LazyBatches } from './light-batches.ts';
 import { nearestFirst } from './nearest-first.ts';
 import type { Query } from './query.ts';
 
@@ -33,7 +34,7 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number, use
   const { hint, context } = query.options;
   if (sort !== undefined && sort.size > 0 && !(sort.has('$natural') && sort.size === 1)) {
     compileSort(sort, context);
-    return bySort(query, sort, limit, { ...use, fields: use.fields && [...use.fields, ...sort.keys()] });
+    return new LazyBatches(() => bySort(query, wantedOf(sort, limit, use)));
   }
   if (query.matcher.near !== undefined)
     return nearestFirst(query, query.matcher.near, limit, limit ?? use.expected);
@@ -43,11 +44,20 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number, use
   const isScanned = hint === undefined && (query.options.filter.size === 0 || indexes.length === 1);
   if (options?.has('clusteredIndex') && (natural !== undefined || isScanned))
     return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, use);
-  if (natural === undefined) return byPlan(query, limit, use);
+  if (natural === undefined) return new LazyBatches(() => byPlan(query, wantedOf(undefined, limit, use)));
   if (!isDescending(natural)) return query.byPaths(limit);
   if (query.collection && query.plan?.key === undefined)
     return query.documentsOf(pagesBackwards(query, limit));
   return reversed(query, query.byPaths(), limit);
+}
+
+function wantedOf<Sort extends Doc | undefined>(
+  sort: Sort,
+  limit: number | undefined,
+  { fields, skip, edgeOfEach, expected }: Use,
+): Wanted & { readonly sort: Sort } {
+  const read = fields && sort ? [...fields, ...sort.keys()] : fields;
+  return { sort, limit, stopsAtLimit: true, fields: read, skip, edgeOfEach, expected };
 }
 
 function reversed(query: Query, input: Batches, limit?: number): Batches {
@@ -58,15 +68,16 @@ function reversed(query: Query, input: Batches, limit?: number): Batches {
 /**
  * The documents in the plan's own order. A hinted index determines the order even while it is being built.
  */
-async function* byPlan(query: Query, limit: number | undefined, use: Use): Batches {
-  const scan = await openIndexScan(query, { ...use, limit });
-  if (scan !== undefined) return yield* query.resultsOf(scan);
+async function byPlan(query: Query, wanted: Wanted): Promise<Batches> {
+  const { limit } = wanted;
+  const scan = await openIndexScan(query, wanted);
+  if (scan !== undefined) return query.resultsOf(scan);
   const { hinted, within, key } = query.plan ?? {};
-  if (hinted === undefined || key !== undefined) return yield* query.byPaths(limit);
+  if (hinted === undefined || key !== undefined) return query.byPaths(limit);
   // Wrap the rank in a Regex: unlike a string, it compares by its bytes under every collation.
   const rankOf = (document: Doc) =>
     new Regex(Buffer.from(firstEntryOf(document, hinted, within) ?? '', 'latin1').toString('hex'));
-  yield* byRank(query, query.byPaths(), rankOf, limit);
+  return byRank(query, query.byPaths(), rankOf, limit);
 }
 
 function isDescending(direction: MaybeValue): boolean {
@@ -92,36 +103,30 @@ async function* byRank(
     yield batch.map((pair) => pair.get('document') as Doc);
 }
 
-async function* bySort(query: Query, sort: Doc, limit: number | undefined, use: Use): Batches {
-  const { plan, options } = query;
-  const wanted = { ...use, sort, limit };
+async function bySort(query: Query, wanted: Sorting): Promise<Batches> {
+  const { plan, options, stats } = query;
+  const { sort, limit } = wanted;
   const scan = await openIndexScan(query, wanted);
   const [field = ''] = sort.keys();
   const direction = sort.get(field);
   const isEligible = isNumeric(direction) && !plan?.key && !options.context.collation;
+  if (isEligible) {
+    stats.sortField = field;
+    stats.sortLimit = limit;
+  }
+  if (scan?.isReversed) return reversed(query, query.resultsOf(scan));
+  if (scan !== undefined) return sortedByIndex(query, scan, wanted);
   const index =
     isEligible && plan ? [...plan.used, ...plan.pathIndexes].find((one) => covers(one, field)) : undefined;
   const paths = index && fieldPaths(field);
-  if (isEligible) Object.assign(query.stats, { sortField: field, sortLimit: limit });
-  if (scan?.isReversed) return yield* reversed(query, query.resultsOf(scan));
-  if (scan !== undefined) return yield* sortedByIndex(query, scan, wanted);
-  if (!index || !paths || !(await hasBsonOrder(query, paths))) return yield* sortMatches(query, wanted);
+  if (!index || !paths || !(await hasBsonOrder(query, paths))) return sortMatches(query, wanted);
   if (!plan?.used.includes(index)) plan?.used.push(index);
   const order = [{ path: paths.direct, isDescending: isDescending(direction) }];
   const filter = plan?.filterWithoutArrays(field, paths);
   const parts = field.split('.');
   const indexedValue = (document: Doc) => jsonOf(valueAtPath(document, parts) ?? null);
   // Ties in the index may differ in later sort fields, or in digits that the item's number lacks.
-  yield* sortRuns(query, query.byPaths(limit && limit + 1, { order, filter }), wanted, indexedValue);
-}
-
-export async function* sliced(input: Batches, skip: number, limit = Infinity): Batches {
-  let position = 0;
-  for await (const batch of input) {
-    yield batch.slice(Math.max(0, skip - position), skip + limit - position);
-    position += batch.length;
-    if (position >= skip + limit) return;
-  }
+  return sortRuns(query, query.byPaths(limit && limit + 1, { order, filter }), wanted, indexedValue);
 }
 
 /** Applies the projection of a `find`, if it has one. */

@@ -17,7 +17,8 @@ import {
   windowInputOf,
 } from '../pipeline/index.ts';
 import { groupedFields } from './covered-fields.ts';
-import { ordered, sliced } from './ordering.ts';
+import { sliced } from './light-batches.ts';
+import { ordered } from './ordering.ts';
 import type { QueryOptions } from './plan.ts';
 import { Query } from './query.ts';
 import { sampleOrAll } from './sampling.ts';

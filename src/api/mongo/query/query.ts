@@ -23,8 +23,9 @@ import type { Operation } from '../operation.ts';
 import { scannerOf } from './bulk-searches.ts';
 import { columnsFor, filterFields } from './covered-fields.ts';
 import { firstEntryOf } from './hinted-range.ts';
-import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
+import { type IndexPage, type IndexScan, openIndexScan, type PagePlace, type Wanted } from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
+import { OneBatch } from './light-batches.ts';
 import { Plan, type QueryOptions } from './plan.ts';
 import { QueryStats } from './read-work.ts';
 import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
@@ -158,23 +159,29 @@ export class Query {
    * Like `documentsOf`, for results that are not sorted again. With `isOnlySent` and exact index bounds, it
    * decodes no row.
    */
-  resultsOf({ access, pages }: IndexScan): AsyncIterable<Doc[]> {
+  resultsOf({ access, pages, allRows }: IndexScan): AsyncIterable<Doc[]> {
     const { operation, plan } = this;
     const isProven = access.isExact && !plan?.confinesTo && operation.transaction === undefined;
-    return isProven ? this.#proven(pages) : this.documentsOf(pages);
+    if (!isProven) return this.documentsOf(pages);
+    const isShort = this.options.isOnlySent && allRows !== undefined && allRows.length <= SLICE_ITEMS;
+    return isShort ? new OneBatch(this.#unread(allRows)) : this.#proven(pages);
+  }
+
+  /** Results that carry their rows, and have no fields. */
+  #unread(rows: readonly Buffer[]): Doc[] {
+    return rows.map((row) => {
+      this.operation.work.matchedBytes += row.length;
+      return withItem(new Map(), row);
+    });
   }
 
   async *#proven(pages: AsyncIterable<IndexPage>): AsyncIterable<Doc[]> {
     const isDecoded = !this.options.isOnlySent;
-    const encode = (row: Buffer) => {
-      this.operation.work.matchedBytes += row.length;
-      return withItem(new Map(), row);
-    };
     for await (const page of pages) {
       if (page.isSkipped) yield new Array<Doc>(page.count).fill(new Map());
       else if (isDecoded || !page.isAsPlanned) yield* this.#match(this.#slices(page));
-      else if (page.rows.length <= SLICE_ITEMS) yield page.rows.map(encode);
-      else for await (const rows of this.#slices(page)) yield rows.map(encode);
+      else if (page.rows.length <= SLICE_ITEMS) yield this.#unread(page.rows);
+      else for await (const rows of this.#slices(page)) yield this.#unread(rows);
     }
   }
 
@@ -257,7 +264,8 @@ export class Query {
   }
 
   /** One page of a scan over sorted indexes, within the plan's partition. */
-  async sortedPage(sorted: SortedRequest, itemCountMax: number, continuation?: string): Promise<ScanResult> {
+  async sortedPage(sorted: SortedRequest, itemCountMax: number, place?: PagePlace): Promise<ScanResult> {
+    const { continuation, endsWhenFull } = place ?? {};
     const { operation, plan } = this;
     const { path, record } = this.collection as Collection;
     const page = await scannerOf(operation).scan({
@@ -267,6 +275,7 @@ export class Query {
       waitMsMax: operation.remainingMs,
       sorted: { ...sorted, required: plan?.required },
       countOnly: sorted.rows === 'none',
+      endsWhenFull,
       ...(continuation && { continuation }),
       ...(plan?.partitionKey && { partitionKey: plan.partitionKey }),
       ...operation.readContext,

@@ -1,5 +1,6 @@
 /** What a command and its queries have read, for `explain`, the profiler and the report of a slow command. */
 import type { Collection } from '../catalog/collection.ts';
+import type { Index } from '../catalog/index-definition.ts';
 import type { IndexAccess } from './index-access.ts';
 import type { Plan, QueryOptions } from './plan.ts';
 
@@ -43,6 +44,8 @@ export class ReadWork {
   matchedBytes = 0;
   /** Whether the command runs only to be explained. */
   isExplained = false;
+  /** The indexes whose use by this command `$indexStats` has counted. */
+  readonly usedIndexes: Index[] = [];
   /** The first query on each collection, and a few more that filter by other fields. */
   readonly queries: QueryRecord[] = [];
 }

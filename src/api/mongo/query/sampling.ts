@@ -15,7 +15,7 @@ async function rowsAt(query: Query, positions: readonly number[]): Promise<Buffe
   for (let passed = 0, bytes = 0; bytes <= SAMPLE_MAX.bytes; await query.operation.pause()) {
     const gap = (positions[rows.length] as number) - passed;
     const request: SortedRequest = gap > 0 ? { rows: 'none', ...IN_NATURAL_ORDER } : IN_NATURAL_ORDER;
-    const page = await query.sortedPage(request, Math.min(gap || 1, COUNTED_PAGE_MAX), continuation);
+    const page = await query.sortedPage(request, Math.min(gap || 1, COUNTED_PAGE_MAX), { continuation });
     const [row] = gap > 0 ? [] : page.rows;
     if (row !== undefined && rows.push(row) === positions.length) return rows;
     bytes += row?.length ?? 0;

@@ -3,7 +3,8 @@
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
 import type { DocumentKey } from '../catalog/collection.ts';
-import { ordered, sliced } from '../query/ordering.ts';
+import { sliced } from '../query/light-batches.ts';
+import { ordered } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
 import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
