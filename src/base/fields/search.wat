@@ -38,13 +38,15 @@
         (i32.lt_u (local.tee $lengths (i32.add (local.get $lengths) (i32.const 4))) (local.get $count)))))
 
   ;; For sieve.ts: the first address from $at on that may begin a name of $length bytes, or an escape of an
-  ;; ASCII character. Such a name has the byte $first, and a quote or a tilde follows it. The result is at least
-  ;; $end if there is none.
+  ;; ASCII character. Such a name has the bytes $first and $last, and a quote or a tilde follows it. The result
+  ;; is at least $end if there is none.
   (func (export "findName")
-    (param $at i32) (param $end i32) (param $first i32) (param $length i32) (result i32)
+    (param $at i32) (param $end i32) (param $first i32) (param $last i32) (param $length i32) (result i32)
     (local $firsts v128) (local $quote v128) (local $tilde v128) (local $backslash v128) (local $zero v128)
-    (local $here v128) (local $after v128) (local $a v128) (local $b v128)
+    (local $here v128) (local $after v128) (local $a v128) (local $b v128) (local $lasts v128) (local $toLast i32)
 
+    (local.set $toLast (i32.sub (local.get $length) (i32.const 1)))
+    (local.set $lasts (i8x16.splat (local.get $last)))
     (local.set $firsts (i8x16.splat (local.get $first)))
     (local.set $quote (i8x16.splat (i32.const 0x22)))
     (local.set $tilde (i8x16.splat (i32.const 0x7e)))
@@ -56,7 +58,8 @@
       (local.set $a
         (v128.or
           (v128.and
-            (i8x16.eq (local.get $here) (local.get $firsts))
+            (v128.and (i8x16.eq (local.get $here) (local.get $firsts))
+              (i8x16.eq (v128.load (i32.add (local.get $at) (local.get $toLast))) (local.get $lasts)))
             (v128.or
               (i8x16.eq (local.get $after) (local.get $quote))
               (i8x16.eq (local.get $after) (local.get $tilde))))
@@ -68,7 +71,8 @@
       (local.set $b
         (v128.or
           (v128.and
-            (i8x16.eq (local.get $here) (local.get $firsts))
+            (v128.and (i8x16.eq (local.get $here) (local.get $firsts))
+              (i8x16.eq (v128.load offset=16 (i32.add (local.get $at) (local.get $toLast))) (local.get $lasts)))
             (v128.or
               (i8x16.eq (local.get $after) (local.get $quote))
               (i8x16.eq (local.get $after) (local.get $tilde))))

@@ -62,7 +62,7 @@ class Term {
     const name = this.#name;
     this.#tested++;
     for (let at = from; at < end; at++) {
-      at = findName(at, end, name[0] as number, name.length);
+      at = findName(at, end, name[0] as number, name[name.length - 1] as number, name.length);
       if (at >= end) break;
       if (memory[at] === BACKSLASH ? this.#maySpell(memory, at) : this.#passes(memory, at, end)) return false;
     }

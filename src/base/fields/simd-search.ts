@@ -6,7 +6,7 @@ import { SEARCH_WASM } from './search-wasm.ts';
 interface Kernel {
   readonly memory: { readonly buffer: ArrayBuffer };
   readonly search: (text: number, lengths: number, count: number, spans: number, spanBytes: number) => void;
-  readonly findName: (at: number, end: number, first: number, length: number) => number;
+  readonly findName: (at: number, end: number, first: number, last: number, length: number) => number;
 }
 
 declare const WebAssembly:

@@ -62,6 +62,8 @@ export class DocumentCache {
   readonly #withHoles = new Map<number, Set<Slab>>();
   readonly #copies = new ByteSlabs();
   #filling: Slab | undefined;
+  /** A scan finds many records in one slab. */
+  #lastFound: Slab | undefined;
   #oldestId = 1;
   #nextId = 1;
   #bytes = 0;
@@ -173,8 +175,10 @@ export class DocumentCache {
   #find(owner: number, number: Incarnation): Place | undefined {
     const address = this.#addresses.get(hashOf(owner, number));
     if (address === undefined) return undefined;
-    const slab = this.#slabs.get(Math.floor(address / SLAB_BYTES_MAX));
+    const id = Math.floor(address / SLAB_BYTES_MAX);
+    const slab = this.#lastFound?.id === id ? this.#lastFound : this.#slabs.get(id);
     if (slab === undefined) return undefined;
+    this.#lastFound = slab;
     // As a double, the offset would deprecate the hidden class of every document's layout, and V8 would then
     // migrate each new layout at run time.
     const at = (address - slab.id * SLAB_BYTES_MAX) | 0;
@@ -265,6 +269,7 @@ export class DocumentCache {
     this.#forgetHoles(slab);
     this.#bytes -= bytes.length;
     if (slab === this.#filling) this.#filling = undefined;
+    if (slab === this.#lastFound) this.#lastFound = undefined;
     if (!isLent && !isLarge && this.#free.length < FREE_SLABS_MAX) this.#free.push(bytes);
   }
 }
