@@ -93,7 +93,8 @@ export class SortedScan {
     const { branches, assumed, groups, skipped } = this.#request;
     const { source, epkRange } = this.#scope;
     const outcome = { traits: this.#traits, numbers: this.#numbers, isRefused: false };
-    for (const [name, expected] of Object.entries(assumed)) {
+    for (const name of Object.keys(assumed)) {
+      const expected = assumed[name] as IndexTraits;
       const traits = await this.#traitsOf(name);
       this.#traits[name] = traits;
       const isUnexpected = start === undefined && traits?.some((bits, part) => bits & ~(expected[part] ?? 0));

@@ -146,7 +146,7 @@ export function parseCollation(spec: MaybeValue): Collation | undefined {
   };
   // In Japanese the fourth level tells hiragana from katakana. `Intl` lacks it, so the fifth stands in.
   const isIdentical = strength === 5 || (strength === 4 && /^ja\b/.test(locale.replace('_', '-')));
-  const given = JSON.stringify([language, options, isIdentical]);
+  const given = `${Object.values(options).join()},${isIdentical},${language}`;
   if (locales.size >= LOCALES_MAX && !locales.has(given)) locales.clear();
   const known = locales.get(given) ?? withStrength(localeOf(language, options), isIdentical ? 5 : strength);
   locales.set(given, known);

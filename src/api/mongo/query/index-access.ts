@@ -213,11 +213,9 @@ function irregularBounds(intervals: KeyIntervals | null, bits: number): KeyInter
 }
 
 function patternsOf(fields: readonly string[], used: readonly Condition[]) {
-  return used.flatMap(({ field, name, operand }) =>
-    name === '$regex' && operand instanceof Regex
-      ? [{ part: fields.indexOf(field), ...portableRegex(operand) }]
-      : [],
-  );
+  return used
+    .filter(({ name, operand }) => name === '$regex' && operand instanceof Regex)
+    .map(({ field, operand }) => ({ part: fields.indexOf(field), ...portableRegex(operand as Regex) }));
 }
 
 interface IndexOrder {

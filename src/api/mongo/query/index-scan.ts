@@ -5,13 +5,7 @@
  * assumes the traits that it last saw. If the index has gained others, the engine refuses the request and
  * reports them, and the planner starts again.
  */
-import type {
-  IndexTraits,
-  ScanRequest,
-  ScanResult,
-  SortedBranch,
-  SortedRequest,
-} from '../../../engine/index.ts';
+import type { IndexTraits, ScanResult, SortedBranch, SortedRequest } from '../../../engine/index.ts';
 import { TRAITS } from '../../../index/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
