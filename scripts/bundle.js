@@ -1,17 +1,22 @@
 // The second step of `npm run build`: bundles what `orrery` runs into a few files, which Node.js loads faster
-// than the compiler's many modules: opening those would be most of a start, and Node.js 20 has no cache of
-// compiled code. Benchmarks and tests of a single module use those modules.
+// than the compiler's many modules: opening those would be most of a start. Benchmarks and tests of a single
+// module use those modules. The chunks are CommonJS, which src/cli/code-cache.cts can load with compiled
+// code, so no entry point may await at its top level. Each entry point also gets a small ES module, NAME.js.
 // Where a module refers to a file beside it, that file is in `dist/cli` too.
 //
 // The `dependencies` of package.json stay outside the bundle. Any other package that the source imports goes
 // into it, since a large package installs many times the code that runs. Nothing is minified, and source maps
 // lead back to the sources.
+import { createHash } from 'node:crypto';
 import { chmod, copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { relative } from 'node:path';
 import { build } from 'rolldown';
 import { licencesOf } from './bundled-licences.js';
 
-const INSTALLED = Object.keys(JSON.parse(await readFile('package.json', 'utf8')).dependencies);
+/** Node.js 22 cannot `require` an ES module before 22.12. This package is installed for its `.wasm` file. */
+const ES_MODULES = ['quickjs-wasi'];
+const { dependencies } = JSON.parse(await readFile('package.json', 'utf8'));
+const INSTALLED = Object.keys(dependencies).filter((name) => !ES_MODULES.includes(name));
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
 const ONLY_IF_USED = /src[\\/](script|cluster)[\\/]/;
 const isInstalled = (id) => INSTALLED.some((name) => `${id}/`.startsWith(`${name}/`));
@@ -28,6 +33,15 @@ function escapeChunks(_options, files) {
     if (file.type === 'chunk') file.code = escapeWideCharacters(file.code);
 }
 
+/** The library runs in its user's process, which gets no cache and no handler of its exit. */
+function moduleOf({ name, fileName, exports }) {
+  const body =
+    name === 'library'
+      ? `export const { ${exports.join(', ')} } = require('./${fileName}');`
+      : `require('./code-cache.cjs').runBundle(require.resolve('./${fileName}'));`;
+  return `import { createRequire } from 'node:module';\n\nconst require = createRequire(import.meta.url);\n${body}\n`;
+}
+
 const { output } = await build({
   input: {
     main: 'src/cli/main.ts',
@@ -42,16 +56,26 @@ const { output } = await build({
   plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }],
   output: {
     dir: 'dist/cli',
-    chunkFileNames: '[name].js',
+    format: 'cjs',
+    strict: true,
+    dynamicImportInCjs: false,
+    entryFileNames: '[name].cjs',
+    chunkFileNames: '[name].cjs',
     sourcemap: true,
     comments: { legal: true, annotation: false, jsdoc: false },
   },
 });
 // The package ships `dist/cli`, so the compiler's modules and earlier bundles must not stay there.
+const sources = await readdir('src/cli');
 for (const name of await readdir('dist/cli')) {
-  const isUsed = name.endsWith('.cjs') || output.some(({ fileName }) => fileName === name);
+  const isUsed =
+    sources.includes(name.replace(/\.cjs$/, '.cts')) || output.some(({ fileName }) => fileName === name);
   if (!isUsed) await rm(`dist/cli/${name}`, { recursive: true });
 }
+const chunks = output.filter(({ type }) => type === 'chunk');
+const hash = chunks.reduce((sum, { code }) => sum.update(code), createHash('sha256'));
+await writeFile('dist/cli/bundle.hash', hash.digest('hex').slice(0, 16));
+for (const chunk of chunks) if (chunk.isEntry) await writeFile(`dist/cli/${chunk.name}.js`, moduleOf(chunk));
 await copyFile('src/cli/library/types.d.ts', 'dist/cli/library.d.ts');
 await writeFile('dist/cli/LICENSES.txt', licencesOf(output).join('\n\n'));
 await chmod('dist/cli/launch.cjs', 0o755);

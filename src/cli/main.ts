@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 import { createRequire } from 'node:module';
 import { helpFor, useUtc } from '../config/index.ts';
 import { messageOf, type Terminal } from './terminal.ts';
@@ -65,9 +64,7 @@ async function run(words: readonly string[]): Promise<number> {
   return 2;
 }
 
-try {
-  process.exit(await run(process.argv.slice(2)));
-} catch (error) {
+run(process.argv.slice(2)).then(process.exit, (error: unknown) => {
   terminal.err(`orrery: ${messageOf(error)}`);
   process.exit(1);
-}
+});

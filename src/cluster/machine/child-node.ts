@@ -253,7 +253,10 @@ class ChildNode {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGBREAK']) process.on(signal, () => undefined);
 // A closed terminal or pipe must not end a node.
 process.stderr.on('error', () => undefined);
-const launch = JSON.parse(await readFirstInputLine()) as NodeLaunch;
-onParentGone(() => process.exit(0));
-guardMemory(launch.memory);
-await new ChildNode(launch).open();
+// A rejection ends the process.
+void readFirstInputLine().then((line) => {
+  const launch = JSON.parse(line) as NodeLaunch;
+  onParentGone(() => process.exit(0));
+  guardMemory(launch.memory);
+  return new ChildNode(launch).open();
+});

@@ -1,5 +1,6 @@
 import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapStatistics } from 'node:v8';
+import { changeV8Flag } from './v8-flags.ts';
 
 /** The same as `--initial-old-space-size` of `orrery start`. */
 const FLOOR_BYTES = 128 << 20;
@@ -24,7 +25,10 @@ export function growthPercent(liveBytes: number): number {
  */
 export function keepHeapFloor(): void {
   const adjust = () =>
-    setFlagsFromString(`--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size)}`);
+    changeV8Flag({
+      flag: `--heap-growing-percent=${growthPercent(getHeapStatistics().used_heap_size)}`,
+      usual: '--heap-growing-percent=0',
+    });
   adjust();
   new PerformanceObserver((list) => {
     const entries = list.getEntries() as Collection[];

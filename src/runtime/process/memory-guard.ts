@@ -5,9 +5,10 @@
  */
 import { openSync, readSync } from 'node:fs';
 import { totalmem } from 'node:os';
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { type MemoryBudget, processMemory } from '../../base/index.ts';
+import { changeV8Flag } from './v8-flags.ts';
 
 const SAMPLE_MS = 20;
 /** Beyond this share of the budget the process is under pressure. The rest is for bursts between samples. */
@@ -32,20 +33,24 @@ export function guardMemory(budget: MemoryBudget | undefined): void {
   processMemory.budget = budget;
   const limit = budget.bytes / budget.processes;
   const usedBytes = residentMeter(budget.processes);
-  setFlagsFromString('--expose-gc');
+  changeV8Flag({ flag: '--expose-gc', usual: '--no-expose-gc' });
   const collect = runInNewContext('gc') as () => void;
   let leastHeld = 0;
   let youngFactor = 2;
   const sample = (copiedBytes = 0): void => {
     const young = getHeapSpaceStatistics().find((space) => space.space_name === 'new_space')?.space_size ?? 0;
     const factor = young < limit * YOUNG_SHARE ? 2 : 1;
-    if (factor !== youngFactor) setFlagsFromString(`--semi-space-growth-factor=${factor}`);
+    if (factor !== youngFactor)
+      changeV8Flag({ flag: `--semi-space-growth-factor=${factor}`, usual: '--semi-space-growth-factor=2' });
     youngFactor = factor;
     const used = usedBytes();
     const isUnderPressure = used > limit * PRESSURE_SHARE;
     // Otherwise V8 leaves the pages of its old generation almost half empty.
     if (isUnderPressure !== processMemory.isUnderPressure)
-      setFlagsFromString(isUnderPressure ? '--optimize-for-size' : '--no-optimize-for-size');
+      changeV8Flag({
+        flag: `--${isUnderPressure ? '' : 'no-'}optimize-for-size`,
+        usual: '--no-optimize-for-size',
+      });
     processMemory.isUnderPressure = isUnderPressure;
     const expected = used + COPIES * copiedBytes;
     if (expected <= limit * PRESSURE_SHARE) return;
