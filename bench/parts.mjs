@@ -18,6 +18,7 @@ import { measureDecided } from './parts/decided.mjs';
 import { measureDisk } from './parts/disk.mjs';
 import { measureDiskUse } from './parts/disk-use.mjs';
 import { measureFilter } from './parts/filter.mjs';
+import { measureFirstRequests } from './parts/first-requests.mjs';
 import { measureHalfLoad } from './parts/half-load.mjs';
 import { measureHomes } from './parts/homes.mjs';
 import { measureImport } from './parts/import.mjs';
@@ -80,6 +81,7 @@ export const RATIOS = {
   threeRegions: onPostgres((run) => measurePostgresQueries(run.sized(50_000), run, { regions: 3 })),
   orders5000: onPostgres((run) => measurePostgresOrders(run.sized(5_000), run)),
   orders50000: onPostgres((run) => measurePostgresOrders(run.sized(50_000), run)),
+  ordersBeyondCache: onPostgres((run) => measurePostgresOrders(run.sized(50_000), run, 8)),
   postgresVectorQueries: onPostgres(
     (run) => measurePostgresVectorQueries(run.items ?? run.sized(50_000), run),
     'items',
@@ -115,6 +117,7 @@ export const TRIALS = {
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),
   workers: part(measureWorkers, 'long-seconds', 'rows'),
+  firstRequests: part(measureFirstRequests, 'rows', 'baseline'),
   import: part(measureImport, 'scale'),
   embeddings: part(measureEmbeddings, 'vectors', 'items', 'join', 'short', 'folder', 'phases', 'postgres'),
 };

@@ -20,7 +20,7 @@ const [EMAIL, AT, PRIORITY] = ["lower(doc->>'email')", "(doc->>'at')", "((doc->'
 const INDEXES = [EMAIL, "(doc->>'tenant')", "(doc->>'state')", AT, `${PRIORITY} DESC, ${AT}`];
 
 /** Each is Orrery's query, PostgreSQL's, and the value of their parameter in the n-th call. */
-function queriesOver(count) {
+function queriesOver(count, isCached) {
   const scattered = scatteredIn(count);
   const indexed = {
     'equality that ignores case': [
@@ -46,16 +46,21 @@ function queriesOver(count) {
       () => 'k7',
     ],
   };
+  if (!isCached) return { 'equality, no index, beyond the cache': scans['equality, no index'] };
   // The scan comes first, because it fills PostgreSQL's cache.
   return { ...scans, ...indexed };
 }
 
-/** A comparison; see `lib/ratios.mjs`. */
-export async function measurePostgresOrders(count, settings) {
+/** A comparison; see `lib/ratios.mjs`. With `cacheMb`, both servers get that much cache, and only scan. */
+export async function measurePostgresOrders(count, settings, cacheMb) {
   const [installed, peer] = [settings.postgres, 'PostgreSQL'];
-  const comparison = new Comparison(`NoSQL, ${number(count, 0)} orders`, peer, settings);
+  const title = `NoSQL, ${number(count, 0)} orders${cacheMb ? `, a cache of ${cacheMb} MB` : ''}`;
+  const comparison = new Comparison(title, peer, settings);
   if (installed === undefined) return comparison.skip(NO_POSTGRES);
-  const [servers, postgres] = await Promise.all([startBuilds(), Postgres.start(installed)]);
+  const [servers, postgres] = await Promise.all([
+    startBuilds({ flags: cacheMb && ['--cache-size', `${cacheMb}MB`] }),
+    Postgres.start(installed, cacheMb && [`shared_buffers=${cacheMb}MB`]),
+  ]);
   try {
     const clients = await load(servers, postgres, count);
     const client = clients.get(servers[0]);
@@ -70,7 +75,9 @@ export async function measurePostgresOrders(count, settings) {
     };
     const targets = await targetsOf(servers, senderTo, peerTarget);
     const operations = {};
-    for (const [name, [ours, theirs, parameterOf]] of Object.entries(queriesOver(count))) {
+    for (const [name, [ours, theirs, parameterOf]] of Object.entries(
+      queriesOver(count, cacheMb === undefined),
+    )) {
       const found = await client.rows(client.queryRequest(ours, parameterOf(1)));
       const expected = (await postgres.query(theirs, [parameterOf(1)])).map(([text]) => JSON.parse(text));
       assert.deepEqual(idsOf(found), idsOf(expected), `${name}: the results differ`);
