@@ -8,7 +8,7 @@ import { sieveOf } from './filter-sieve.ts';
 /** Lays the texts into two buffers, with `filler` around each, and returns what the sieve says of them. */
 function sift(sieve, texts, filler = '') {
   const spans = [];
-  for (const own of [texts.slice(0, 40), texts.slice(40)]) {
+  for (const own of [texts.slice(0, 20), texts.slice(20)]) {
     const bytes = Buffer.from(filler + own.join(filler) + filler);
     let to = 0;
     for (const text of own) {
@@ -46,11 +46,18 @@ const combined = (terms) =>
 test('a sieve passes every item that matches, and rejects most others', () => {
   const texts = fc.sample(spelledMembers(), runs(2_400)).map((members) => `{${members}}`);
   const items = texts.map((text) => JSON.parse(text));
+  const groups = texts.flatMap((_, at) => (at % 30 === 0 ? [texts.slice(at, at + 30)] : []));
   const filler = fc.constantFrom('', '"a":', '\\u0061', 'x'.repeat(1_100));
   const counts = { matches: 0, others: 0, rejected: 0 };
   const property = fc.property(combined(combined(leaves)), filler, (filter, between) => {
-    const [sieve, matches] = [sieveOf(filter), filterPredicate(filter)];
-    for (const [at, bytes] of sieve ? sift(sieve, texts, between).entries() : []) {
+    const matches = filterPredicate(filter);
+    if (sieveOf(filter) === undefined) return;
+    // No term of a new sieve rests within 30 texts.
+    const rejected = groups.flatMap((group) => {
+      const own = sift(sieveOf(filter), group, between);
+      return group.map((_, at) => own[at] ?? 0);
+    });
+    for (const [at, bytes] of rejected.entries()) {
       const isMatch = matches(items[at]);
       counts[isMatch ? 'matches' : 'others']++;
       if (bytes > 0) counts.rejected++;
@@ -79,6 +86,7 @@ test('what lies between the texts passes none of them', () => {
 
 test('a term that rejects little rests, and is tried again later', () => {
   const sieve = sieveOf({ kind: 'equals', path: ['a'], value: 1 });
-  const tested = Array.from({ length: 20 }, () => sift(sieve, Array(128).fill('{"a":1}')).length);
-  expect([...tested.keys()].filter((batch) => tested[batch] > 0)).toEqual([0, 17]);
+  expect(sift(sieve, [...Array(32).fill('{"a":1}'), '{}'])).toEqual([]);
+  const tested = Array.from({ length: 18 }, () => sift(sieve, Array(128).fill('{}')).length);
+  expect(tested).toEqual([...Array(16).fill(0), 128, 128]);
 });

@@ -28,14 +28,16 @@ const PLAIN_NAME = /^[ !#-.0-[\]-~]{1,64}$/;
 const TERMS_MAX = 4;
 const INTERVALS_MAX = 32;
 /** For a longer text, the extractor is as fast. */
-const TEXT_BYTES_MAX = 16_384;
+const TEXT_BYTES_MAX = 4_096;
 /** Texts this close are neighbours. About `HEAD_BYTES` lie between those of adjacent records. */
 const GAP_BYTES_MAX = 1_024;
 const HEAD_BYTES = 160;
 const WINDOW_GROWTH = 4;
-/** A term that rejects less than this share of its sample costs more than it saves, and rests. */
-const REJECTED_SHARE_MIN = 1 / 3;
-const SAMPLE_TEXTS = 64;
+/**
+ * A rejection saves about twice what a test costs. A term earns that credit, pays for each text that it
+ * passes, and rests when it has none left.
+ */
+const CREDIT = { first: 32, perRejection: 2, max: 512 };
 const RESTED_TEXTS = 2_048;
 
 const SPACE = 0x20;
@@ -45,10 +47,9 @@ const TILDE = 0x7e;
 const NO_BYTES = Buffer.alloc(0);
 
 class Term {
-  /** The term is applied again once the sieve has been asked about this many texts. */
-  restsUntil = 0;
-  #tested = 0;
-  #rejected = 0;
+  credit = CREDIT.first;
+  /** How many more texts the term is not applied to. */
+  #restLeft = 0;
   readonly #name: Buffer;
   readonly #values: ValueTest | undefined;
 
@@ -57,24 +58,28 @@ class Term {
     this.#values = intervals && new ValueTest(intervals);
   }
 
+  /** Counts texts toward a rest, and returns whether the term is to be applied to them. */
+  takes(count: number): boolean {
+    if (this.credit > 0) return true;
+    if (this.#restLeft <= 0) this.#restLeft = RESTED_TEXTS;
+    this.#restLeft -= count;
+    if (this.#restLeft <= 0) this.credit = CREDIT.first;
+    return false;
+  }
+
   /** Tests a text in the kernel's memory. */
   rejects({ memory, findName }: SimdSearch, from: number, end: number): boolean {
     const name = this.#name;
-    this.#tested++;
     for (let at = from; at < end; at++) {
       at = findName(at, end, name[0] as number, name[name.length - 1] as number, name.length);
       if (at >= end) break;
-      if (memory[at] === BACKSLASH ? this.#maySpell(memory, at) : this.#passes(memory, at, end)) return false;
+      if (memory[at] === BACKSLASH ? this.#maySpell(memory, at) : this.#passes(memory, at, end)) {
+        this.credit--;
+        return false;
+      }
     }
-    this.#rejected++;
+    this.credit = Math.min(CREDIT.max, this.credit + CREDIT.perRejection);
     return true;
-  }
-
-  /** Begins a rest if the term has rejected little. */
-  review(askedCount: number): void {
-    if (this.#tested < SAMPLE_TEXTS) return;
-    if (this.#rejected < REJECTED_SHARE_MIN * this.#tested) this.restsUntil = askedCount + RESTED_TEXTS;
-    this.#tested = this.#rejected = 0;
   }
 
   /** Whether the escape at `at` may be a part of the name. */
@@ -100,7 +105,6 @@ class Term {
 export class Sieve {
   readonly #simd: SimdSearch;
   readonly #terms: readonly Term[];
-  #askedCount = 0;
 
   private constructor(simd: SimdSearch, terms: readonly SieveTerm[]) {
     this.#simd = simd;
@@ -117,28 +121,28 @@ export class Sieve {
   }
 
   /**
-   * For each key, the length of its text if that is rejected, and otherwise 0. The result may also be empty
-   * if none is. `locate` points the span at a key's text, a JSON object; if it returns false, the key passes.
+   * For each key, the length of its text if that is rejected, and otherwise 0. The result is empty if
+   * none is. `locate` points the span at a key's text, a JSON object; if it returns false, the key passes.
    */
   sift(keys: readonly number[], locate: (key: number, span: TextSpan) => boolean): number[] {
-    const terms = this.#terms.filter(({ restsUntil }) => restsUntil <= this.#askedCount);
-    this.#askedCount += keys.length;
-    if (terms.length === 0) return [];
-    const rejected = new Array<number>(keys.length).fill(0);
+    let terms = this.#terms.filter((term) => term.takes(keys.length));
+    let rejected: number[] = [];
     const span: TextSpan = { bytes: NO_BYTES, from: 0, to: 0 };
     const window = new Window(this.#simd);
-    for (let place = 0; place < keys.length; place++) {
+    for (let place = 0; place < keys.length && terms.length > 0; place++) {
       if (!locate(keys[place] as number, span)) continue;
       const length = span.to - span.from;
       if (length > TEXT_BYTES_MAX) continue;
       const from = window.reach(span, keys.length - place);
       for (const term of terms) {
-        if (!term.rejects(this.#simd, from, from + length)) continue;
-        rejected[place] = length;
-        break;
+        if (term.rejects(this.#simd, from, from + length)) {
+          if (rejected.length === 0) rejected = new Array<number>(keys.length).fill(0);
+          rejected[place] = length;
+          break;
+        }
+        if (term.credit === 0) terms = terms.filter((other) => other !== term);
       }
     }
-    for (const term of terms) term.review(this.#askedCount);
     return rejected;
   }
 }

@@ -48,7 +48,8 @@ test('no reader sees a wrong item, whatever is written after it has read', () =>
         (record === undefined || (record.equals(expected.record) && lsn === expected.lsn)),
     );
   });
-  fc.assert(property, { numRuns: runs(400) });
+  // Shrinking hundreds of steps takes minutes.
+  fc.assert(property, { numRuns: runs(400), endOnFailure: true });
 });
 
 test.each([
