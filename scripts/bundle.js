@@ -39,7 +39,9 @@ function moduleOf({ name, fileName, exports }) {
     name === 'library'
       ? `export const { ${exports.join(', ')} } = require('./${fileName}');`
       : `require('./code-cache.cjs').runBundle(require.resolve('./${fileName}'));`;
-  return `import { createRequire } from 'node:module';\n\nconst require = createRequire(import.meta.url);\n${body}\n`;
+  const head =
+    "import { createRequire } from 'node:module';\nconst require = createRequire(import.meta.url);";
+  return `${head}\n${body}\n`;
 }
 
 const { output } = await build({

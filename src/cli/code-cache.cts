@@ -23,6 +23,7 @@ const WORK_STEP_MS = 200;
 const WORK_MS_MAX = 4_000;
 /** In a longer run, V8 has discarded the code of the start. */
 const UPTIME_SECONDS_MAX = 120;
+const PARAMETERS = 'exports, require, module, __filename, __dirname';
 /** As in runtime/process/v8-flags.ts, which this file cannot import. */
 const CHANGED_FLAGS = Symbol.for('orrery.changedV8Flags');
 
@@ -73,7 +74,7 @@ class CachedBundle {
     const checksum = checksumOf(bytes);
     const saved = readCode(this.#fileOf(id), checksum);
     // The build escapes every character beyond ASCII.
-    const text = `(function (exports, require, module, __filename, __dirname) {${bytes.toString('latin1')}\n})`;
+    const text = `(function (${PARAMETERS}) {${bytes.toString('latin1')}\n})`;
     const script = withFirstFlags(() => new Script(text, { filename, cachedData: saved?.code }));
     const savers = script.cachedDataRejected ? undefined : saved?.savers;
     const chunk = { module: { exports: {} }, script, checksum, loadedAtMs: cpuMs(), savers };
@@ -100,7 +101,8 @@ class CachedBundle {
       const next = withRun(savers, workMs);
       if (next === undefined) continue;
       isWritable ??= prepare(this.#cache);
-      const code = isWritable && withFirstFlags(() => cachedDataVersionTag() === this.#tag && script.createCachedData());
+      const code =
+        isWritable && withFirstFlags(() => cachedDataVersionTag() === this.#tag && script.createCachedData());
       if (code) writeCode(this.#fileOf(id), checksum, { code, savers: next });
     }
   }

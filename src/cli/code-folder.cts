@@ -54,7 +54,7 @@ function unlessFailed<T>(work: () => T): T | undefined {
   }
 }
 
-/** The folder for the bundle in `bundleFolder` under the V8 that `tag` names; undefined if there can be none. */
+/** The cache of the bundle in `bundleFolder`, for the V8 that `tag` names; undefined if it can have none. */
 function folderOf(bundleFolder: string, tag: number): string | undefined {
   return unlessFailed(() => {
     const home = cacheHome(process.env);
@@ -70,7 +70,8 @@ function readCode(file: string, sourceChecksum: number): CachedCode | undefined 
     try {
       if (!isPrivate(fs.fstatSync(descriptor))) return undefined;
       const bytes = fs.readFileSync(descriptor);
-      if (bytes.readUInt32LE(FIELD.checksum) !== crc32(bytes.subarray(FIELD.count), sourceChecksum)) return undefined;
+      if (bytes.readUInt32LE(FIELD.checksum) !== crc32(bytes.subarray(FIELD.count), sourceChecksum))
+        return undefined;
       const savers = { count: bytes.readUInt32LE(FIELD.count), workMs: bytes.readUInt32LE(FIELD.workMs) };
       return { code: bytes.subarray(HEADER_BYTES), savers };
     } finally {

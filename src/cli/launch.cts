@@ -13,5 +13,5 @@ if (isServer && !wantsHelp && process.platform === 'win32') {
   require('./server-launcher.cjs').supervise(process.argv.slice(2));
 } else {
   if (isServer || process.argv[2] === 'node') require('./server-launcher.cjs').restartWithFlags(process);
-  require('./code-cache.cjs').runBundle(require.resolve('./main.cjs'));
+  require('./code-cache.cjs').runBundle(require('node:path').join(__dirname, 'main.cjs'));
 }

@@ -10,7 +10,7 @@ import { GROUP_BYTES_MAX, type SimdSearch, sharedSimd } from './simd-search.ts';
 import { BACKSLASH, QUOTE, type ValueInterval, ValueTest } from './value-test.ts';
 
 export interface SieveTerm {
-  /** A text may also have it after a tilde or between two, which is how MongoDB's reserved names are stored. */
+  /** A text may also have it after a tilde or between two, as MongoDB stores its reserved names. */
   readonly name: string;
   /** Undefined if any value will do. */
   readonly intervals: readonly ValueInterval[] | undefined;

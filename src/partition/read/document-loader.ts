@@ -51,7 +51,7 @@ export class DocumentLoader {
     if (!this.#cache.has(document.number, this.#flushes)) this.#cache.offer(document, this.#flushes);
   }
 
-  /** Points `span` at the text of a document that is cached, or that a cursor has `read`; false if there is none. */
+  /** Points `span` at the text of a cached document, or of one that a cursor has `read`; false if none. */
   locate(number: Incarnation, span: TextSpan, read: Pick<SourceItem, 'text'> | undefined): boolean {
     if (read === undefined) return this.#cache.locate(number, this.#flushes, span);
     span.bytes = read.text;

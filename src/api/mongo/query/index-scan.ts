@@ -273,7 +273,7 @@ async function open(
   const skip = maySkip && (wanted.skip ?? 0) >= SKIP_MIN ? (wanted.skip as number) : 0;
   const sizes = pageSizes(expected && expected - skip, isCounted);
   const paging = { request: sorted, sizes, skip };
-  // If the entries are the results, a full first page is all that the caller takes, and needs no continuation.
+  // If the entries are the results, the caller takes only a full first page: it needs no continuation.
   const endsWhenFull =
     wanted.stopsAtLimit === true &&
     sizes(0) === wanted.limit &&
