@@ -32,7 +32,6 @@ export {
   type StoredPut,
 } from '../merge/index.ts';
 export { DamagedRangeError } from '../store/index.ts';
-export { DirtyLookup, impliedValues } from './cache/dirty-lookup.ts';
 export type { HeldItem } from './cache/held-item.ts';
 export type { KeyRange } from './cache/key-list.ts';
 export { LazyTerms } from './cache/lazy-terms.ts';
@@ -101,6 +100,7 @@ export {
   type OpenConflict,
   openConflicts,
 } from './read/open-conflicts.ts';
+export { Overlay } from './read/overlay.ts';
 export type { SourceView } from './read/partition-source.ts';
 export type { ItemChange } from './read/recent-changes.ts';
 export {
@@ -111,6 +111,7 @@ export {
   storedDocuments,
 } from './read/stored-documents.ts';
 export { storedItemBytes, storedItems } from './read/stored-items.ts';
+export { TransactionVersion } from './read/unstored-item.ts';
 export type { PartitionTable, ReplicatedPartition } from './replicated-partition.ts';
 export {
   latestParts,

@@ -36,10 +36,7 @@ export interface ReadableItems
       | 'previewChanges'
     >
   > {
-  readonly dirty: Pick<
-    DirtyItems,
-    'size' | 'isFeeding' | 'has' | 'get' | 'keysWhere' | 'list' | 'updateLookup' | 'listWith'
-  >;
+  readonly dirty: Pick<DirtyItems, 'size' | 'has' | 'get' | 'keysWhere' | 'list' | 'snapshot'>;
 }
 
 /** For point reads, queries and change feeds. */

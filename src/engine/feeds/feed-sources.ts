@@ -10,7 +10,6 @@
 import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
-import type { Filter } from '../../resource/index.ts';
 import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { OtherShards } from '../items-interface.ts';
@@ -36,8 +35,6 @@ export interface PartsScope {
   readonly withUnindexed: boolean;
   /** The open transaction whose snapshot the page reads. */
   readonly transaction?: string | undefined;
-  /** See `SourceView.matching`. */
-  readonly matching?: Filter;
   /** See OpenRequest. */
   readonly waitsForBudget?: boolean;
   readonly cells?: CellView | undefined;
@@ -117,7 +114,6 @@ function openRemote(
     request: { path, sessionToken, consistency, priority },
     withUnindexed,
     transaction,
-    matching,
     waitsForBudget,
     cells,
   }: PartsScope,
@@ -132,7 +128,7 @@ function openRemote(
     intendedContainerRid: handle.record.rid,
     ...(sessionToken && { sessionToken }),
     ...(consistency && { consistency }),
-    ...(transaction && { transaction, matching }),
+    ...(transaction && { transaction }),
     ...(priority && { priority }),
     ...(waitsForBudget && { waitsForBudget }),
     ...(cells && { cells }),

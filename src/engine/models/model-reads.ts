@@ -13,7 +13,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Directory, PartitionRecord } from '../../account/index.ts';
 import { asBuffer, finishInTurns } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { itemKey, type PartitionHost, type PartitionReader, type SourceView } from '../../partition/index.ts';
+import { itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import { type EpkRange, type FilterPath, TOKEN_PROPERTY } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { isDecidable, planFilterSteps, type QuerySource } from '../../scan/index.ts';
@@ -66,7 +66,6 @@ import {
   unorderedWindow,
   wholeWindow,
 } from './scan-window.ts';
-import { requiredFilter } from './sorted-request.ts';
 import { type SortedPosition, SortedScan } from './sorted-scan.ts';
 import { scanUnordered } from './unordered-scan.ts';
 
@@ -77,7 +76,7 @@ export interface ModelReadsOptions extends WitnessOptions {
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
-  readonly host: Pick<PartitionHost, 'openSource' | 'scanBackpressure' | 'scanKeys'>;
+  readonly host: Pick<PartitionHost, 'openSource' | 'scanKeys'>;
   readonly region: string;
   /** Undefined when serving a forwarded request. */
   readonly forwarder: Forwarder | undefined;
@@ -310,11 +309,9 @@ export class ModelReads {
   ): Promise<ScanOutcome> {
     const { handle, epkRange, page, start } = context;
     const { otherShards } = this.#options;
-    const isFiltered = sorted === undefined && nearest === undefined && page.columns === undefined;
-    const view = isFiltered ? { matching: page.filter } : requiredFilter(sorted);
     const onIndexing = indexingLimit(this.#options, page.pace);
-    const open = (one: PartitionReader) => this.#openSource(one, context, { onIndexing, ...view });
-    const opened = await openParts(Object.assign(context, view), open, otherShards);
+    const open = (one: PartitionReader) => this.#openSource(one, context, onIndexing);
+    const opened = await openParts(context, open, otherShards);
     const { source, remoteTokens } = opened;
     context.remoteTokens.push(...remoteTokens);
     try {
@@ -372,14 +369,13 @@ export class ModelReads {
 
   #openSource(
     partition: PartitionReader,
-    { transaction, page }: ScanContext,
-    view: Pick<SourceView, 'matching' | 'onIndexing'>,
+    { transaction }: ScanContext,
+    onIndexing: () => void,
   ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
-    const backpressure = () => host.scanBackpressure(partition)?.then(page.pace.resume);
-    if (transaction === undefined) return host.openSource(partition, { backpressure, ...view });
-    const overlayNow = () => transactions.get(transaction).overlay(partition, view.matching);
-    return host.openSource(partition, { backpressure, overlayNow, ...view });
+    if (transaction === undefined) return host.openSource(partition, { onIndexing });
+    const overlayNow = () => transactions.get(transaction).overlay(partition);
+    return host.openSource(partition, { onIndexing, overlayNow });
   }
 
   /** The partitions, once they cover the session token; or the result from a region where they do. */

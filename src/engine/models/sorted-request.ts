@@ -8,7 +8,7 @@
  * assumed. If the index has more, the scan is refused and returns them, so that the API can plan again.
  */
 import type { KeyIntervals } from '../../index/index.ts';
-import type { Filter, FilterValue, KeyInterval } from '../../resource/index.ts';
+import type { KeyInterval } from '../../resource/index.ts';
 
 /** For each part of an index, the `TRAITS` that any of its items has there. */
 export type IndexTraits = readonly number[];
@@ -51,13 +51,6 @@ export interface SortedRequest {
    * numbers.
    */
   readonly skipped?: readonly number[] | undefined;
-  /**
-   * The caller wants only items that have each value somewhere in the path's top-level property. The scan may
-   * show the others in an outdated state, which spares it a visit of every dirty item.
-   */
-  readonly required?:
-    | readonly { readonly path: readonly string[]; readonly value: FilterValue }[]
-    | undefined;
   /** Asks only how many entries each group of branches has. */
   readonly groups?: readonly (readonly SortedBranch[])[];
 }
@@ -73,10 +66,4 @@ export interface SortedOutcome {
   readonly estimates?: readonly number[];
   /** With `estimates`: about how many items have the scan's partition key, if it has one. */
   readonly scopeCount?: number | undefined;
-}
-
-/** The request's `required` values, for `SourceView.matching`. */
-export function requiredFilter(request: SortedRequest | undefined): { matching?: Filter } {
-  const terms = request?.required?.map(({ path, value }): Filter => ({ kind: 'equals', path, value }));
-  return terms === undefined ? {} : { matching: { kind: 'and', terms } };
 }

@@ -14,7 +14,7 @@
  * a filter that no index answers sends all its candidates.
  */
 
-import type { EpkRange, Filter } from '../../resource/index.ts';
+import type { EpkRange } from '../../resource/index.ts';
 import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
 import type { PartialGroups, QuerySpec } from '../../sql/index.ts';
 import type { CellView } from '../feeds/live-cell-source.ts';
@@ -75,8 +75,6 @@ export interface OpenRequest extends RequestContext {
   readonly withUnindexed: boolean;
   /** Shows the partition as this open transaction of its shard sees it. */
   readonly transaction?: string;
-  /** With `transaction`: the caller wants only the items that match. */
-  readonly matching?: Filter | undefined;
   /** The shard waits for its budget to refill, as for any later page of a scan. */
   readonly waitsForBudget?: boolean;
   /** Hides the dead cells of a Cassandra table. */

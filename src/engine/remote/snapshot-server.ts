@@ -38,7 +38,7 @@ export interface SnapshotServerOptions {
   readonly region: string;
   readonly directory: Directory;
   readonly containers: Containers;
-  readonly host: Pick<PartitionHost, 'openSource' | 'scanBackpressure'>;
+  readonly host: Pick<PartitionHost, 'openSource'>;
   readonly forwarder: Forwarder;
   readonly transactions: OpenTransactions;
   readonly operationTimeoutMs: number;
@@ -116,7 +116,6 @@ export class SnapshotServer {
       if (outcome === false) throw items.sessionNotAvailable({ handle, record, partition });
       if (outcome !== true) return outcome as SnapshotResult;
     }
-    await host.scanBackpressure(partition);
     containers.requireOpen(handle, record, partition);
     const open = (view?: SourceView) =>
       host.openSource(partition, {
@@ -124,7 +123,7 @@ export class SnapshotServer {
         withUnindexed,
         onIndexing,
         ...(transaction && {
-          overlayNow: () => transactions.get(transaction).overlay(partition, request.matching),
+          overlayNow: () => transactions.get(transaction).overlay(partition),
         }),
       });
     const { cells } = request;

@@ -21,7 +21,6 @@ import {
   type Transaction,
   type TransactionOverlay,
 } from '../../partition/index.ts';
-import type { Filter } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
 import { LONG_WRITES_MIN, withYields } from '../models/long-transaction.ts';
@@ -117,27 +116,19 @@ export class OpenTransaction {
     return changed === undefined ? present : partition.expiry.shown(changed.earlier);
   }
 
-  /**
-   * What turns the partition's present state into the one that the transaction sees. With `matching`, that
-   * holds only for the items that match.
-   */
-  overlay(partition: PartitionReader, matching?: Filter): TransactionOverlay {
+  /** What turns the partition's present state into the one that the transaction sees. */
+  overlay(partition: PartitionReader): TransactionOverlay {
     this.#demandSnapshot(partition);
-    const staged = this.#staged.get(partition.family) ?? new StagedItems();
+    const staged = this.#staged.get(partition.family);
     const isShown = partition.expiry.asOfNow();
     const hidden: number[] = [];
     const shown: { key: ItemKey; put: StoredPut }[] = [];
-    const lay = (key: ItemKey, number: number | undefined, put: StoredPut | undefined) => {
-      if (number !== undefined) hidden.push(number);
-      // With `matching`, the source may still list an item that has been deleted since the snapshot.
-      if (put !== undefined && put.incarnation !== number) hidden.push(put.incarnation);
+    for (const { key, earlier, present } of this.#snapshot.changed(partition)) {
+      const put = staged?.get(key) ? undefined : isShown(earlier);
+      if (present !== undefined) hidden.push(present);
       if (put !== undefined) shown.push({ key, put });
-    };
-    for (const { key, earlier, present } of this.#snapshot.changed(partition))
-      lay(key, present, staged.get(key) ? undefined : isShown(earlier));
-    for (const [key, { replaces, put }] of staged.candidates(matching))
-      if (partition.holds(key)) lay(key, replaces?.incarnation, put);
-    return { hidden, shown };
+    }
+    return { hidden, shown, staged: staged?.overlay };
   }
 
   /** The items that the transaction sees otherwise than they are now; without a version if it sees none. */
@@ -146,7 +137,7 @@ export class OpenTransaction {
     const seen = new Map<ItemKey, StoredPut | undefined>();
     for (const { key, earlier } of this.#snapshot.changed(partition))
       seen.set(key, partition.expiry.shown(earlier));
-    for (const [key, { put }] of this.#staged.get(partition.family)?.candidates(undefined) ?? [])
+    for (const { key, put } of this.#staged.get(partition.family)?.values() ?? [])
       if (partition.holds(key)) seen.set(key, put);
     return seen;
   }

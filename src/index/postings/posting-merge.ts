@@ -26,6 +26,8 @@ export interface TermPart {
  * while `lacking` has cursors, the caller must supply each with the block that it wants.
  */
 export class PostingMerge {
+  /** The additions and removals that have cancelled each other so far. */
+  cancelledCount = 0;
   readonly #reverse: boolean;
   /** The cursors that are at an entry, sorted by its term. */
   readonly #front: RunCursor[] = [];
@@ -112,7 +114,10 @@ export class PostingMerge {
     }
     if (isPlain) return all;
     all.sort((a, b) => sign * compareSigned(a, b));
-    return sumEqual(all);
+    const count = all.length;
+    const left = sumEqual(all);
+    this.cancelledCount += count - left.length;
+    return left;
   }
 
   #place(cursor: RunCursor): void {

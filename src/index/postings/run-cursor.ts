@@ -18,7 +18,7 @@ export interface PostingRange {
   /** Reads backwards, including the numbers within a term. */
   readonly reverse?: boolean;
   /** Starts after this posting, in the order of reading. Its term must be in the range. */
-  readonly after?: { readonly term: TermText; readonly number: number };
+  readonly after?: { readonly term: TermText; readonly number: number } | undefined;
 }
 
 /**

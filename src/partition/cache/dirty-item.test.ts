@@ -26,12 +26,13 @@ test('lists and flush batches keep their versions while the memory is reused', (
       const listed: ReturnType<typeof asOfNow>[] = [];
       let batch: typeof listed = [];
       const check = ({ item, is, was }: ReturnType<typeof asOfNow>) =>
-        expect([textOf(item.view()), textOf(item.stored)]).toEqual([textOf(is), textOf(was)]);
+        expect([textOf(item.view()), item.storedNumber]).toEqual([textOf(is), was?.visible?.incarnation]);
       steps.forEach((what, lsn) => {
         if (what === 'list') listed.push(...dirty.list().map(asOfNow));
         else if (what === 'feed') {
           for (const given of batch) {
             check(given);
+            expect(textOf(given.item.viewStored())).toBe(textOf(given.was));
             stored.set(given.item.key, given.item.peek());
             dirty.flushed(given.item);
           }
@@ -55,10 +56,19 @@ test('replaced and flushed versions free their memory', () => {
   for (let lsn = 1; lsn < 1_000; lsn++) {
     const batch = lsn % 3 === 0 ? dirty.feed() : [];
     if (lsn % 7 === 0) dirty.list();
-    dirty.replace(undefined, version(lsn % 2, lsn));
+    dirty.replace(version(lsn % 2, 0), version(lsn % 2, lsn));
     for (const item of batch) dirty.flushed(item);
   }
   expect([2_048, 4_096]).toContain(cache.waiting.bytes);
+});
+
+test('a dirty item does not keep the buffer from which its stored version was read', () => {
+  const dirty = new DirtyItems(new ItemCache(CACHE_BYTES).forPartition());
+  const before = version(0, 1);
+  dirty.replace(before, version(0, 2));
+  const { body } = dirty.feed()[0].viewStored().visible;
+  expect(body).toEqual(before.visible.body);
+  expect(body.buffer === before.visible.body.buffer).toBe(false);
 });
 
 test('a cached record of a deleted item does not survive its re-creation', () => {

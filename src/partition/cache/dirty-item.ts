@@ -1,23 +1,20 @@
 /**
  * The items whose newest state is in memory but not yet in the store. The flusher takes them with `feed`, and
- * queries overlay their store snapshot with a `list` of them.
+ * queries overlay their store snapshot with a `snapshot` of them.
  */
 
 import { asBuffer, assert, type Json, type JsonObject } from '../../base/index.ts';
+import type { Indexer } from '../../index/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { DirtyLookup, type FieldValues } from './dirty-lookup.ts';
+import { Overlay, type OverlaySnapshot } from '../read/overlay.ts';
+import type { ItemVersion } from '../read/unstored-item.ts';
 import type { HeldItem } from './held-item.ts';
 import type { PartitionCache } from './item-cache.ts';
 import type { LazyTerms } from './lazy-terms.ts';
 import { PackedItem, settledPut } from './packed-item.ts';
 
-/** With fewer dirty items than this, listing all of them is faster than using the lookup. */
-const LOOKUP_ITEMS_MIN = 32;
-/** If the lookup finds more dirty items than this, the scan visits all of them instead. */
-const LOOKUP_RESULTS_MAX = 256;
-/** Bytes of items that one call of `updateLookup` searches before its caller yields. */
-const LOOKUP_BYTES_PER_TURN = 256 * 1024;
+type Form = HeldItem | PackedItem;
 
 /**
  * One version of an item that the store does not hold yet. A new object replaces it when the item is written
@@ -26,32 +23,47 @@ const LOOKUP_BYTES_PER_TURN = 256 * 1024;
  * Most are packed into reusable slabs (decision 007), because as objects they would live just long enough to
  * reach V8's old generation.
  */
-export class DirtyItem {
+export class DirtyItem implements ItemVersion {
   readonly key: ItemKey;
-  /** The item as the store holds it; undefined if it is not stored. */
-  readonly stored: HeldItem | undefined;
+  /**
+   * The item as the store holds it; undefined if it is not stored. All versions up to the next flush share
+   * it, and that flush releases it.
+   */
+  readonly stored: Form | undefined;
   /** The item number of the visible version. */
   readonly number: Incarnation | undefined;
-  /** How many lists had been made when this version was added. Later lists may refer to it. */
+  /** How many lists and snapshots had been made when this version was added. Later ones may refer to it. */
   readonly listsBefore: number;
-  /** Whether `listWith` has returned this version. */
-  isFound = false;
   /**
    * The version that the running flush is writing, which the store may or may not hold yet. It is set to this
    * object when the object's own flush begins.
    */
   feeding: DirtyItem | undefined;
-  /** The index terms of the visible version, once a query has met it. */
   terms: LazyTerms | undefined;
   /** Undefined after `release`. */
-  #form: HeldItem | PackedItem | undefined;
+  #form: Form | undefined;
 
-  constructor(key: ItemKey, form: HeldItem | PackedItem, stored: HeldItem | undefined, listsBefore: number) {
+  constructor(key: ItemKey, form: Form, stored: Form | undefined, listsBefore: number) {
     this.key = key;
     this.stored = stored;
-    this.number = form instanceof PackedItem ? form.incarnation : form.visible?.incarnation;
+    this.number = numberOf(form);
     this.listsBefore = listsBefore;
     this.#form = form;
+  }
+
+  /** The item number of the visible version in the store. */
+  get storedNumber(): Incarnation | undefined {
+    return this.stored && numberOf(this.stored);
+  }
+
+  /** A store snapshot may hold either the last flushed version or the one being flushed. */
+  get outdatedNumbers(): (Incarnation | undefined)[] {
+    return [this.storedNumber, this.feeding?.number];
+  }
+
+  /** `stored` without a copy, for the flush of this version. It is valid until that is `flushed`. */
+  viewStored(): HeldItem | undefined {
+    return this.stored instanceof PackedItem ? this.stored.view(this.key) : this.stored;
   }
 
   /** Only settled items can be packed. */
@@ -59,7 +71,7 @@ export class DirtyItem {
     return this.#form instanceof PackedItem;
   }
 
-  get form(): HeldItem | PackedItem {
+  get form(): Form {
     assert(this.#form !== undefined, 'a released dirty item is not read');
     return this.#form;
   }
@@ -91,6 +103,10 @@ export class DirtyItem {
   }
 }
 
+function numberOf(form: Form): Incarnation | undefined {
+  return form instanceof PackedItem ? form.incarnation : form.visible?.incarnation;
+}
+
 /** The dirty items of one partition. */
 export class DirtyItems {
   readonly #items = new Map<ItemKey, DirtyItem>();
@@ -98,8 +114,8 @@ export class DirtyItems {
   #lists = 0;
   /** How many items `feed` has returned that are not `flushed` yet. */
   #feeding = 0;
-  /** Undefined unless recent scans have filtered by value. */
-  #lookup: DirtyLookup | undefined;
+  /** It is reset when a flush begins, which changes `outdatedNumbers`, and when the flush ends. */
+  readonly #overlay = new Overlay(this.#items);
 
   constructor(cache: PartitionCache) {
     this.#cache = cache;
@@ -107,10 +123,6 @@ export class DirtyItems {
 
   get size(): number {
     return this.#items.size;
-  }
-
-  get isFeeding(): boolean {
-    return this.#feeding > 0;
   }
 
   has(key: ItemKey): boolean {
@@ -128,47 +140,16 @@ export class DirtyItems {
     return keys;
   }
 
-  /** A snapshot of all dirty items; later writes and flushes do not change it. */
+  /** All dirty items; later writes and flushes do not change the list. */
   list(): DirtyItem[] {
     this.#lists++;
     return [...this.#items.values()];
   }
 
-  /** Does one turn's share of the work that `listWith` needs. True if none is left. */
-  updateLookup(conditions: readonly FieldValues[]): boolean {
-    if (this.#items.size < LOOKUP_ITEMS_MIN) return true;
-    this.#lookup ??= new DirtyLookup();
-    const lookup = this.#lookup;
-    if (lookup.watch(conditions)) for (const key of this.#items.keys()) lookup.stale.add(key);
-    let bytes = 0;
-    for (const key of lookup.stale) {
-      if (bytes >= LOOKUP_BYTES_PER_TURN) return false;
-      const dirty = this.#items.get(key) as DirtyItem;
-      const feeding = dirty.feeding === dirty ? undefined : dirty.feeding;
-      const bodies = [dirty.view(), feeding?.view(), dirty.stored].flatMap(
-        (item) => item?.visible?.body ?? [],
-      );
-      for (const body of bodies) bytes += body.length;
-      lookup.enter(
-        key,
-        bodies.map((body) => lookup.read(asBuffer(body))),
-      );
-    }
-    return true;
-  }
-
-  /**
-   * Like `list`, but may omit an item if all its versions, the stored one included, fail a condition.
-   * Undefined if too many items remain. Call it in the synchronous step in which `updateLookup` returned
-   * true.
-   */
-  listWith(conditions: readonly FieldValues[]): DirtyItem[] | undefined {
-    if (this.#items.size < LOOKUP_ITEMS_MIN) return this.list();
-    assert(this.#lookup?.stale.size === 0, 'the lookup is up to date');
-    const keys = this.#lookup.find(conditions, LOOKUP_RESULTS_MAX);
-    const found = keys && Array.from(keys, (key) => this.#items.get(key) as DirtyItem);
-    for (const dirty of found ?? []) dirty.isFound = true;
-    return found;
+  /** Like `list`, for a query. Its cost depends only on the writes since the last call. */
+  snapshot(indexer: Indexer): OverlaySnapshot {
+    this.#lists++;
+    return this.#overlay.snapshot(indexer);
   }
 
   /** Begins a flush of all dirty items, and returns them. Each stays readable until it is `flushed`. */
@@ -177,8 +158,7 @@ export class DirtyItems {
     for (const dirty of all) dirty.feeding = dirty;
     this.#feeding = all.length;
     this.#cache.beginFlush(all);
-    if (this.#lookup?.isUsed) this.#lookup.isUsed = false;
-    else this.#lookup = undefined;
+    this.#overlay.reset();
     return all;
   }
 
@@ -188,8 +168,12 @@ export class DirtyItems {
    */
   replace(before: HeldItem | undefined, after: HeldItem, mayPack = true): boolean {
     const old = this.#items.get(after.key);
-    const dirty = this.#enter(old?.key ?? after.key, after, old === undefined ? before : old.stored, mayPack);
+    const dirty =
+      old === undefined
+        ? this.#enterFirst(after.key, after, before, mayPack)
+        : this.#enter(old.key, after, old.stored, mayPack);
     dirty.feeding = old?.feeding;
+    this.#overlay.mark(dirty.key);
     if (old === undefined || old.feeding === old) return true;
     this.#leave(old);
     return false;
@@ -202,37 +186,48 @@ export class DirtyItems {
     const { key } = given;
     const newest = this.#items.get(key);
     assert(newest?.feeding === given, 'a flushed item was part of the running flush');
-    this.#feeding--;
+    if (--this.#feeding === 0) this.#overlay.reset();
     if (newest === given) {
       this.#items.delete(key);
-      this.#lookup?.remove(key);
       const { form, stored } = given;
       const settled = form instanceof PackedItem ? form : settledPut(form);
       // Few new items are read soon, and a bulk load would evict everything else.
       if (stored === undefined && settled !== undefined) this.#cache.setNumber(key, settled.incarnation);
       else this.#cache.set(given.view());
     } else {
-      this.#enter(key, newest.peek(), given.peek()).terms = newest.terms;
+      this.#enterFirst(key, newest.peek(), given.peek(), true).terms = newest.terms;
       this.#leave(newest);
     }
     this.#leave(given);
+    if (given.stored instanceof PackedItem) given.stored.release();
   }
 
-  #enter(key: ItemKey, item: HeldItem, stored: HeldItem | undefined, mayPack = true): DirtyItem {
-    // After garbage collection the document is unchanged. The flusher detects that by object identity, which
-    // packing would lose.
-    const packed = !mayPack || item.visible === stored?.visible ? undefined : this.#cache.waiting.pack(item);
+  /** Unpacked, `stored` would keep a whole slab of the copies that reads make alive until the flush. */
+  #enterFirst(key: ItemKey, item: HeldItem, stored: HeldItem | undefined, mayPack: boolean): DirtyItem {
+    const packs = mayPack && stored !== undefined && !isSameDocument(item, stored);
+    return this.#enter(key, item, (packs && this.#cache.waiting.pack(stored)) || stored, mayPack);
+  }
+
+  #enter(key: ItemKey, item: HeldItem, stored: Form | undefined, mayPack: boolean): DirtyItem {
+    const packed = mayPack && !isSameDocument(item, stored) ? this.#cache.waiting.pack(item) : undefined;
     const dirty = new DirtyItem(key, packed ?? item, stored, this.#lists);
     this.#items.set(key, dirty);
-    this.#lookup?.stale.add(key);
     return dirty;
   }
 
   /** Frees a version that is no longer the newest, or unpacks it if a query's snapshot may still read it. */
   #leave(dirty: DirtyItem): void {
-    if (dirty.listsBefore < this.#lists || dirty.isFound) dirty.hold();
+    if (dirty.listsBefore < this.#lists) dirty.hold();
     else dirty.release();
   }
+}
+
+/**
+ * After garbage collection the document is unchanged. The flusher detects that by object identity, which
+ * packing would lose.
+ */
+function isSameDocument(item: HeldItem, stored: Form | undefined): boolean {
+  return !(stored instanceof PackedItem) && item.visible === stored?.visible;
 }
 
 /** Bodies were checked to be JSON objects before they entered any log. */

@@ -175,12 +175,10 @@ export class PartitionCache {
   }
 
   /** Counts a new flush, and evicts the documents that it is going to change. */
-  beginFlush(changes: readonly { readonly stored: HeldItem | undefined }[]): void {
+  beginFlush(changes: readonly { readonly storedNumber: Incarnation | undefined }[]): void {
     this.#flushes++;
-    for (const { stored } of changes) {
-      if (stored?.visible !== undefined)
-        this.#shared.documents.delete(this.#owner, stored.visible.incarnation);
-    }
+    for (const { storedNumber } of changes)
+      if (storedNumber !== undefined) this.#shared.documents.delete(this.#owner, storedNumber);
   }
 
   clear(): void {

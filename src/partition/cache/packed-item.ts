@@ -9,7 +9,7 @@ import type { HeldItem } from './held-item.ts';
 const PACKED_SHARE = 8;
 const SLAB_BYTES_MAX = 64 << 10;
 /** Under steady load slabs are freed as fast as they are taken, but a whole flush batch at a time. */
-const FREE_SLABS_MAX = 64;
+const FREE_SLABS_MAX = 128;
 
 /** Memory that several items share. It is reused once all of them are released. */
 interface Slab {

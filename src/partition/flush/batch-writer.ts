@@ -80,7 +80,7 @@ export class BatchWriter {
     const indexing = { indexerOf: indexerAt, expiry, postings, links };
     for (const change of changes) {
       await turn();
-      const versions = { before: change.stored, after: change.view() };
+      const versions = { before: change.viewStored(), after: change.view() };
       writeViews(number, versions, indexing, batch);
       if (!isLarge(versions)) writePostings(versions, indexing);
       else await finishInTurns(postingSteps({ ...versions, after: change.peek() }, indexing), turn);
@@ -142,8 +142,7 @@ function listInDirectories(
   store: Store,
   batch: StoreBatch,
 ): void {
-  const numbersOf = () =>
-    changes.flatMap(({ number, stored }) => number ?? stored?.visible?.incarnation ?? []);
+  const numbersOf = () => changes.flatMap(({ number, storedNumber }) => number ?? storedNumber ?? []);
   const { rules } = partition.stored.index.committed;
   for (const rule of indexerOf(rules?.rules ?? indexer.rules, indexer).vectors)
     listChanged({ partition: partition.number, rule, store }, numbersOf, batch);

@@ -15,10 +15,9 @@ import type { GarbageCollector } from '../gc/garbage-collector.ts';
 import type { IndexCompactor } from '../indexing/index-compactor.ts';
 import { needsConversion } from '../indexing/index-conversion.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
-import { type PartitionReader, unfinishedIn } from '../partition-reader.ts';
+import { unfinishedIn } from '../partition-reader.ts';
 import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
 import { Overdraft } from './overdraft.ts';
-import { ScanBackpressure } from './scan-backpressure.ts';
 import { WritePace } from './write-pace.ts';
 
 /** A flush starts when the first dirty item has waited this long. Rewrites in that time are flushed once. */
@@ -67,7 +66,6 @@ interface Backlog {
 export class Flusher {
   readonly #options: FlusherOptions;
   readonly #writer: BatchWriter;
-  readonly #scans: ScanBackpressure;
   readonly #dirtyBytesMax: () => number;
   readonly #overdraft = new Overdraft();
   readonly #pace = new WritePace();
@@ -99,10 +97,6 @@ export class Flusher {
     this.#gate = new PacedGate(options.runtime, () =>
       this.#isStopped ? 0 : this.#pace.delayMs(now, this.#countedBytes, this.#dirtyBytesMax()),
     );
-    this.#scans = new ScanBackpressure(options.runtime, () => {
-      this.#start();
-      return this.batchEnd();
-    });
   }
 
   /** Bytes that only the log and memory hold. */
@@ -216,11 +210,6 @@ export class Flusher {
     });
   }
 
-  /** Counts a scan of `partition`; undefined if it may begin at once. */
-  scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
-    return this.#scans.admit(partition.items.dirty.size);
-  }
-
   /**
    * Resolves when the running batch, if any, has ended. Unlike `drain`, it also resolves under steady load.
    */
@@ -274,7 +263,6 @@ export class Flusher {
         this.#pace.end(runtime.monotonicMs(), this.#flushingBytes);
         this.#flushingBytes = 0;
         this.#overdraft.noteBatchEnded();
-        this.#scans.noteFlushed();
         this.#releaseBackpressure();
         this.#schedule();
       });

@@ -109,10 +109,6 @@ export class PartitionHost implements PartitionTable {
     return highestNumbers(keyListing(partition, this.#shared.options.store, this.#shared.dependencies), epk);
   }
 
-  scanBackpressure(partition: PartitionReader): Promise<void> | undefined {
-    return this.#shared.flusher.scanBackpressure(partition);
-  }
-
   scanKeys(partition: PartitionReader, scan: KeyScan): AsyncIterable<KeyedText[]> {
     return scanKeys(partition, this.#shared.options.store, scan);
   }

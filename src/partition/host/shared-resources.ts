@@ -23,7 +23,7 @@ import { Repairs } from './repairs.ts';
 
 /** The share of the flush backlog that background work may use; the rest is kept for client writes. */
 export const BACKGROUND_SHARE = 0.25;
-/** Small enough that a query can visit all dirty items, large enough that a batch is worth its sync. */
+/** Small enough that a query can index all dirty items, large enough that a batch is worth its sync. */
 const BATCH_ITEMS = 1024;
 /** Index blocks get this share of the cache, and items the rest. */
 const BLOCK_CACHE_SHARE = 1 / 8;
@@ -68,7 +68,7 @@ export function createSharedResources(options: PartitionHostOptions, suspend: Su
     options,
     scheduler,
     cache: new ItemCache(cacheBytesMax * (1 - BLOCK_CACHE_SHARE)),
-    dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn },
+    dependencies: { blocks: new WeightedCache(cacheBytesMax * BLOCK_CACHE_SHARE), turn, scheduler },
     versions: new EarlierVersions(),
     parts: new ShardParts(),
     vectorMemory: new VectorMemory(runtime, options.vectorBytesMax ?? VECTOR_BYTES_MAX),

@@ -260,12 +260,18 @@ interface WantedBlocks {
   readonly ahead: number;
 }
 
-/** Iterates over the merged postings of several runs in term order, one part of a term at a time. */
-export class PostingScan {
+/** Postings in term order, one part of a term at a time. */
+export interface TermParts {
   /**
    * Set while blocks are being fetched: call `next` again when it resolves. If `next` returns undefined and
    * this is undefined too, the scan has ended.
    */
+  readonly pending: Promise<void> | undefined;
+  next(): TermPart | undefined;
+}
+
+/** Iterates over the merged postings of several runs. */
+class PostingScan implements TermParts {
   pending: Promise<void> | undefined;
   readonly #cursors: ReadonlyMap<RunCursor, IndexRun>;
   readonly #merge: PostingMerge;
@@ -280,6 +286,11 @@ export class PostingScan {
     this.#cursors = cursors;
     this.#merge = new PostingMerge([...cursors.keys()], reverse);
     this.#supply = supply;
+  }
+
+  /** See PostingMerge. */
+  get cancelledCount(): number {
+    return this.#merge.cancelledCount;
   }
 
   /** See PostingMerge. Also returns undefined while blocks are being fetched (see `pending`). */

@@ -184,7 +184,7 @@ export function decodeManifest(bytes: Buffer): Manifest {
 }
 
 /** A reserved path id, under which items are indexed by their effective partition keys. */
-const KEY_PATH: TermText = '\0'.repeat(8);
+export const KEY_PATH: TermText = '\0'.repeat(8);
 
 /** A term that every indexed item has, so its postings list all item numbers in ascending order. */
 export const ALL_TERM: TermText = `${'\0'.repeat(7)}\x01`;

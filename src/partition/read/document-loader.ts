@@ -20,8 +20,6 @@ const RECORDS_PER_LOOKUP = 3;
 
 /** Reads a snapshot's documents through the cache. Create it in the same step as the snapshot. */
 export class DocumentLoader {
-  /** False if `load` may be asked for a version that a running flush replaces: nothing would evict it. */
-  fillsCache = true;
   readonly #partition: PartitionNumber;
   readonly #cache: PartitionCache;
   readonly #snapshot: StoreSnapshot;
@@ -83,7 +81,7 @@ export class DocumentLoader {
       if (record === undefined) return;
       const document = StoredDocument.of(number, record);
       documents[place] = document;
-      if (this.fillsCache) this.#cache.offer(document, this.#flushes);
+      this.#cache.offer(document, this.#flushes);
     });
     return documents;
   }

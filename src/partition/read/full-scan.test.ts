@@ -30,7 +30,7 @@ async function open(options = { cacheBytesMax: 4 << 20 }) {
     await source.close();
     return { groups, read: decoded.mock.calls.length };
   };
-  return { host, partition, store, write, scan, source: (view = {}) => host.openSource(partition, view) };
+  return { host, store, write, scan, source: () => host.openSource(partition) };
 }
 
 const ALL = Array.from({ length: COUNT }, (_, n) => n);
@@ -59,15 +59,7 @@ test('a full scan shows its snapshot, and caches no version that a flush has rep
   expect((await scan(await source())).groups).toEqual(ALL.with(7, -1));
 });
 
-test('a full scan that may show outdated items caches none', async () => {
-  const { partition, write, scan, source } = await open();
-  await Promise.all(ALL.slice(0, 100).map((n) => write(n, -1)));
-  const offer = vi.spyOn(partition.items.cache, 'offer');
-  await scan(await source({ matching: { kind: 'equals', path: ['group'], value: 300 } }));
-  expect(offer).not.toHaveBeenCalled();
-});
-
-test('a source that may show outdated items caches none that a running flush replaces', async () => {
+test('a source that opens during a flush caches no version that the flush replaces', async () => {
   const { host, store, write, source } = await open({ cacheBytesMax: 20_000 });
   const groupsIn = async (opened) => {
     const cursor = opened.scanNumbers({ isBare: true });
@@ -76,16 +68,16 @@ test('a source that may show outdated items caches none that a running flush rep
     await opened.close();
     return items.map(({ text }) => JSON.parse(text).group);
   };
-  let filtered: unknown;
+  let during: unknown;
   const batch = store.batch();
   const commit = batch.commit.bind(batch);
   vi.spyOn(store, 'batch').mockReturnValueOnce(batch);
   vi.spyOn(batch, 'commit').mockImplementation(async () => {
-    filtered = await source({ matching: { kind: 'equals', path: ['group'], value: 300 } });
+    during = await source();
     await commit();
   });
   await Promise.all(ALL.map((n) => write(n, -1)));
   await host.drain();
-  expect(await groupsIn(filtered)).toContain(0);
+  expect(new Set(await groupsIn(during))).toEqual(new Set([-1]));
   expect(new Set(await groupsIn(await source()))).toEqual(new Set([-1]));
 });

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { PartitionNode } from '../../../test/kit/partition-node.ts';
 import { allRange, pathId, prefixRange } from '../../index/index.ts';
 import { createNodeRuntime, type Runtime } from '../../runtime/index.ts';
@@ -39,15 +39,19 @@ test('a query over dirty items finds them all, and yields to other work', async 
   await source.close();
 });
 
-test('repeated scans over many dirty items wait for a flush', async () => {
-  // No timer fires, so only the scans can start the flush.
-  const runtime: Runtime = { ...createNodeRuntime(), after: () => () => {} };
+test('a query indexes a few new items without waiting for a time slice', async () => {
+  const real = createNodeRuntime();
+  let ms = 0;
+  const soon = vi.fn(real.soon);
+  const runtime: Runtime = { ...real, slices: undefined, monotonicMs: () => (ms += 0.001), soon };
   const { host, partition } = await PartitionNode.open({ number: 1, host: { runtime } });
-  await write(partition, 300);
-  expect(host.scanBackpressure(partition)).toBeUndefined();
-  await Promise.all(Array.from({ length: 100 }, () => host.scanBackpressure(partition)));
-  expect(partition.items.dirty.size).toBe(0);
-  expect(host.scanBackpressure(partition)).toBeUndefined();
+  await write(partition, 30);
+  ms += 100;
+  const source = await host.openSource(partition);
+  soon.mockClear();
+  expect(await source.count({ pathId: pathId(['id']), range: allRange() })).toBe(30);
+  expect(soon).not.toHaveBeenCalled();
+  await source.close();
 });
 
 test('a query does not see writes made while its source opens', async () => {

@@ -1,7 +1,7 @@
 /**
  * Gives a vector index its view of a query's snapshot. An item's *code* is its vector in the index's
  * encoding. It is read from the store, unless the item is dirty (newer in memory): then the stored version is
- * `hidden`, and the code is computed from the item's text. Expired items count too.
+ * outdated, and the code is computed from the item's text. Expired items count too.
  */
 import type { VectorRule } from '../../index/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
@@ -11,27 +11,24 @@ import { codeKey, codesEnd, trailingNumber } from '../codec/store-key.ts';
 import { readDirectory, readHead } from '../indexing/graph-directory.ts';
 import { readGraph, readPiece } from '../indexing/stored-vectors.ts';
 import type { VectorSource } from '../indexing/vector-source.ts';
-import type { HiddenNumbers } from './source-cursors.ts';
-import type { UnstoredItem } from './unstored-item.ts';
+import type { SnapshotOverlays } from './snapshot-overlays.ts';
 
 export interface SnapshotParts {
   readonly number: PartitionNumber;
   readonly lsn: Lsn;
   readonly snapshot: StoreSnapshot;
-  readonly hidden: HiddenNumbers;
-  /** The dirty items that are visible, and those that have expired. */
-  readonly unstored: readonly ReadonlyMap<ItemNumber, UnstoredItem>[];
+  readonly overlays: SnapshotOverlays;
   readonly keepFor: VectorSource['keepFor'];
 }
 
 export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSource {
-  const { number: partition, lsn, snapshot, hidden, unstored, keepFor } = parts;
+  const { number: partition, lsn, snapshot, overlays, keepFor } = parts;
   const stored = { partition, rule, store: snapshot };
-  const isCurrent = (number: ItemNumber): boolean => !hidden.has(number) || hidden.isExpired(number);
+  const isCurrent = (number: ItemNumber): boolean => !overlays.isOutdated(number);
   return {
     lsn,
     keepFor,
-    unstoredNumbers: () => unstored.flatMap((items) => [...items.keys()]),
+    unstoredNumbers: () => overlays.dirtyNumbers(),
     savedGraph: () => readGraph(partition, rule, snapshot),
     graphHead: () => readHead(stored),
     async storedGraph(head) {
@@ -47,7 +44,7 @@ export function snapshotCodes(rule: VectorRule, parts: SnapshotParts): VectorSou
           .filter(([number]) => isCurrent(number));
     },
     async codesOf(numbers) {
-      const items = numbers.map((number) => unstored.find((some) => some.has(number))?.get(number));
+      const items = numbers.map((number) => overlays.findDirty(number));
       const wanted = numbers.filter((number, place) => items[place] === undefined && isCurrent(number));
       const keys = wanted.map((number) => codeKey(partition, rule.id, number));
       const codes = keys.length === 0 ? [] : await snapshot.getMany(keys);

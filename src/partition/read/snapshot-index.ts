@@ -1,6 +1,6 @@
-/** The inverted index of a query's snapshot: the stored runs, merged with the dirty items' postings. */
+/** The inverted index of a query's snapshot: the stored runs, merged with the overlays' postings. */
 import { asBuffer } from '../../base/index.ts';
-import { definedRange, type TermText, typeRange } from '../../index/index.ts';
+import { definedRange, type PostingRange, type TermText, typeRange } from '../../index/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type {
   IndexScan,
@@ -13,25 +13,39 @@ import type {
 } from '../../scan/index.ts';
 import type { StoreSnapshot } from '../../store/index.ts';
 import { manifestKey } from '../codec/store-key.ts';
-import { type BlockCache, IndexReader } from '../indexing/index-reader.ts';
-import { ALL_RANGE, decodeManifest, type Manifest } from '../indexing/index-runs.ts';
-import type { IndexUses } from '../indexing/index-uses.ts';
-import { MemoryPostings } from '../indexing/memory-postings.ts';
-import { MissingItems } from '../indexing/missing-items.ts';
+import { type BlockCache, IndexReader, type TermParts } from '../indexing/index-reader.ts';
 import {
-  comparePostings,
+  ALL_RANGE,
+  ALL_TERM,
+  decodeManifest,
+  KEY_PATH,
+  keyBound,
+  type Manifest,
+  unindexedBound,
+} from '../indexing/index-runs.ts';
+import type { IndexUses } from '../indexing/index-uses.ts';
+import { MissingItems } from '../indexing/missing-items.ts';
+import type { IndexState } from './range-starts.ts';
+import type { SnapshotOverlays } from './snapshot-overlays.ts';
+import {
+  compareNumbers,
   countOf,
+  GatheredNumbers,
   IndexPostings,
+  type KeyedScan,
   MergedCursor,
+  NO_VALUES,
   type Passing,
   StoredNumbers,
   StoredPostings,
   StoredValues,
+  storedKeyed,
   type TermPosting,
+  unstoredKeyed,
 } from './source-cursors.ts';
-import type { UnstoredItem } from './unstored-item.ts';
 
 const UNDEFINED = typeRange('undefined').from;
+const ALL_ITEMS = { path: ALL_TERM, ...ALL_RANGE };
 
 interface IndexParts {
   readonly number: PartitionNumber;
@@ -39,29 +53,39 @@ interface IndexParts {
   /** The manifests that the snapshot may hold: one, or two if a flush was running when it was taken. */
   readonly manifests: readonly [Manifest, ...Manifest[]];
   readonly blocks: BlockCache;
-  /** The dirty items that are visible, by number. */
-  readonly dirty: ReadonlyMap<ItemNumber, UnstoredItem>;
+  readonly overlays: SnapshotOverlays;
   readonly passing: Passing;
-  readonly onIndexing: (() => void) | undefined;
   readonly uses: IndexUses;
 }
 
 export class SnapshotIndex {
   readonly #parts: IndexParts;
-  readonly #postings: MemoryPostings;
-  #reader: IndexReader | undefined;
+  #state: IndexState | undefined;
   #usedPaths: Set<TermText> | undefined;
 
   constructor(parts: IndexParts) {
     this.#parts = parts;
-    this.#postings = new MemoryPostings(parts.dirty, parts.passing.turn, parts.onIndexing);
   }
 
   /** Reads the stored runs alone. */
   get reader(): IndexReader {
-    const { number, snapshot, blocks } = this.#parts;
-    this.#reader ??= new IndexReader(number, snapshot, this.#manifest(), blocks);
-    return this.#reader;
+    return this.#open().reader;
+  }
+
+  #open(): IndexState {
+    if (this.#state !== undefined) return this.#state;
+    const { number, snapshot, blocks, overlays } = this.#parts;
+    const manifest = this.#manifest();
+    this.#state = {
+      reader: new IndexReader(number, snapshot, manifest, blocks),
+      manifest,
+      dirty: overlays.dirty,
+    };
+    return this.#state;
+  }
+
+  #scanStored(range: PostingRange): TermParts {
+    return this.#parts.overlays.dirty.generation.starts.scan(this.#open(), range);
   }
 
   /** The manifest that the snapshot has. */
@@ -97,11 +121,10 @@ export class SnapshotIndex {
 
   #scanMissing({ pathId, reverse = false }: IndexScan, after?: ItemNumber): PostingCursor {
     const defined = this.#use({ pathId, range: definedRange() });
-    const compare = (a: ItemNumber, b: ItemNumber) => (reverse ? b - a : a - b);
-    const isAhead = (number: ItemNumber) => after === undefined || compare(number, after) > 0;
-    const added = async () => (await this.#postings.missing(defined)).filter(isAhead).sort(compare);
-    const stored = new MissingItems(this.reader, { defined, reverse, after }, this.#parts.passing);
-    const numbers = new MergedCursor(stored, added, compare);
+    const { overlays, passing } = this.#parts;
+    const stored = new MissingItems(this.reader, { defined, reverse, after }, passing);
+    const scan = { lacking: defined, reverse, after: afterItem(after), ...ALL_ITEMS };
+    const numbers = overlays.withNumbers(stored, scan);
     return {
       next: async (count) => (await numbers.next(count)).map((number) => ({ value: UNDEFINED, number })),
       close: () => numbers.close(),
@@ -109,39 +132,65 @@ export class SnapshotIndex {
   }
 
   #scanPostings(scan: IndexScan): PostingCursor {
-    const reverse = scan.reverse === true;
-    const range = this.#use(scan);
-    const after = positionAfter(scan);
-    const added = () => this.#postings.scan({ after, reverse, ...range });
-    const parts = this.reader.scan({ reverse, ...range, ...(after === undefined ? {} : { after }) });
-    const postings = new StoredPostings(parts, this.#parts.passing);
-    const compare = reverse ? (a: TermPosting, b: TermPosting) => comparePostings(b, a) : comparePostings;
-    return new IndexPostings(new MergedCursor(postings, added, compare), scan.pathId.length);
+    const { overlays, passing } = this.#parts;
+    const range = { reverse: scan.reverse === true, after: positionAfter(scan), ...this.#use(scan) };
+    const stored = new StoredPostings(this.#scanStored(range), passing);
+    return new IndexPostings(overlays.withPostings(stored, range), scan.pathId.length);
   }
 
   scanNumbers(scan: IndexScope & { after?: Posting }): NumberCursor {
-    const range = this.#use(scan);
-    const after = positionAfter(scan);
-    const parts = this.reader.scan(after === undefined ? range : { after, ...range });
-    const stored = new StoredNumbers(parts, this.#parts.passing);
-    if (this.#parts.dirty.size === 0) return stored;
+    const { overlays, passing } = this.#parts;
+    const range = { reverse: false, after: positionAfter(scan), ...this.#use(scan) };
     // The merge orders by number, which is also the order of the postings if the scan has a single value.
-    const added = async () => (await this.#postings.scan({ after, ...range })).map(({ number }) => number);
-    return new MergedCursor(stored, added, compareNumbers);
+    return overlays.withNumbers(new StoredNumbers(this.#scanStored(range), passing), range);
+  }
+
+  /** The indexed items of the store above a number, without the hidden ones. */
+  storedItems(after: ItemNumber): NumberCursor {
+    const range = { after: after < 0 ? undefined : afterItem(after), ...ALL_RANGE };
+    return new StoredNumbers(this.#scanStored(range), this.#parts.passing);
+  }
+
+  /** `stored`, merged with the overlays' items above a number. */
+  withUnstoredItems(stored: NumberCursor, after: ItemNumber): NumberCursor {
+    return this.#parts.overlays.withNumbers(stored, { after: afterItem(after), ...ALL_ITEMS });
+  }
+
+  scanKeyed(scan: KeyedScan, withUnindexed: boolean): NumberCursor {
+    const { overlays, passing } = this.#parts;
+    const { min, max } = scan.range;
+    const keys = { path: KEY_PATH, from: keyBound(min), to: keyBound(max) };
+    const scans = [this.#scanStored(keys)];
+    if (withUnindexed) scans.push(this.#scanStored({ from: unindexedBound(min), to: unindexedBound(max) }));
+    const stored = new GatheredNumbers(() => storedKeyed(scans, scan, passing));
+    const added = overlays.withPostings(NO_VALUES, keys);
+    if (added === NO_VALUES) return stored;
+    return new MergedCursor(
+      stored,
+      new GatheredNumbers(() => unstoredKeyed(added, scan, passing)),
+      compareNumbers,
+    );
   }
 
   scanValues(scan: IndexScope): ValueCursor {
+    const { overlays, passing } = this.#parts;
     const range = this.#use(scan);
-    const added = () => this.#postings.scan(range);
-    return new StoredValues((builder) => this.reader.scanBlocks(range, builder), this.#parts.passing, added);
+    const added = overlays.withPostings(NO_VALUES, range);
+    return new StoredValues((builder) => this.reader.scanBlocks(range, builder), passing, added);
   }
 
   async count(scope?: IndexScope): Promise<number> {
-    const range = scope === undefined ? ALL_RANGE : this.#use(scope);
-    const stored = await countOf(this.reader, range, this.#parts.passing);
-    if (scope === undefined) return stored + this.#parts.dirty.size;
-    return stored + (await this.#postings.scan(termRange(scope))).length;
+    const { overlays, passing } = this.#parts;
+    const range = scope === undefined ? ALL_ITEMS : this.#use(scope);
+    const stored = passing.hidden.isEmpty
+      ? await this.reader.count(range.from, range.to)
+      : await countOf(new StoredNumbers(this.#scanStored(range), passing), passing.turn);
+    return stored + (await countOf(overlays.withNumbers(NO_VALUES, range), passing.turn));
   }
+}
+
+function afterItem(number: ItemNumber | undefined): TermPosting | undefined {
+  return number === undefined ? undefined : { term: ALL_TERM, number };
 }
 
 /** Reads `second` only when `first` has ended. */
@@ -171,8 +220,4 @@ function positionAfter({ pathId, after }: IndexScope & { after?: Posting }): Ter
 
 function textOf(bytes: Uint8Array): TermText {
   return asBuffer(bytes).toString('latin1');
-}
-
-export function compareNumbers(a: number, b: number): number {
-  return a - b;
 }

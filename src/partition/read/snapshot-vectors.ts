@@ -9,20 +9,16 @@ import { type SnapshotParts, snapshotCodes } from './snapshot-codes.ts';
 export class SnapshotVectors {
   readonly #parts: Omit<SnapshotParts, 'keepFor'>;
   readonly #uses: IndexUses;
-  #views: VectorViews | undefined;
+  readonly #views: VectorViews | undefined;
   #search: { readonly ticket: string | undefined; readonly answer: Promise<Nearest | undefined> } | undefined;
   /** A vector index that is being loaded from this snapshot. */
   #loading: Promise<unknown> | undefined;
 
+  /** Without `views`, it leaves all searches to the caller. */
   constructor(views: VectorViews | undefined, uses: IndexUses, parts: Omit<SnapshotParts, 'keepFor'>) {
     this.#views = views;
     this.#uses = uses;
     this.#parts = parts;
-  }
-
-  /** Leaves all searches to the caller, because the source shows other items than the shared views must. */
-  forgo(): void {
-    this.#views = undefined;
   }
 
   async nearest(rules: readonly VectorRule[], request: NearestRequest): Promise<Nearest | undefined> {

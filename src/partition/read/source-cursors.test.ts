@@ -1,24 +1,23 @@
 import { expect, test } from 'vitest';
 import { termBytes } from '../../index/index.ts';
-import type { PostingScan } from '../indexing/index-reader.ts';
-import { type Cursor, HiddenNumbers, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
+import type { TermParts } from '../indexing/index-reader.ts';
+import { type Cursor, NO_VALUES, StoredNumbers, StoredPostings, StoredValues } from './source-cursors.ts';
 
 /** Each value has the same number of items, and only the very last item is visible. */
 const VALUES = 9;
 const ITEMS = 1_000;
 const LAST = VALUES * ITEMS - 1;
 
-function makeScan(): PostingScan {
+function makeScan(): TermParts {
   const parts = Array.from({ length: VALUES }, (_, value) => ({
     term: `p${value}`,
     numbers: Array.from({ length: ITEMS }, (_, at) => value * ITEMS + at),
   }));
-  return { next: () => parts.shift(), pending: undefined } as unknown as PostingScan;
+  return { next: () => parts.shift(), pending: undefined } as unknown as TermParts;
 }
 
 function passing() {
-  const hidden = new HiddenNumbers([]);
-  for (let number = 0; number < LAST; number++) hidden.add(number);
+  const hidden = { isEmpty: false, has: (number) => number < LAST };
   const state = { turns: 0, hidden, turn: async () => void state.turns++ };
   return state;
 }
@@ -47,7 +46,7 @@ test('values behind many hidden items are found, and other requests may run', as
     if (part !== undefined) builder.add(termBytes(part.term.padStart(9)), part.numbers);
     return part !== undefined;
   };
-  const cursor = new StoredValues(open, how, () => []);
+  const cursor = new StoredValues(open, how, NO_VALUES);
   expect(await cursor.next(1)).toMatchObject({
     bytes: Buffer.from(`${VALUES - 1}`),
     numbers: Float64Array.of(LAST),

@@ -1,6 +1,6 @@
 /**
  * The cursors of a partition's query source: the stored postings without those of hidden items, merged with
- * the postings of the dirty items.
+ * the postings of the overlays.
  */
 import { assert, latin1Bytes, sortNumbersInTurns } from '../../base/index.ts';
 import {
@@ -13,9 +13,8 @@ import {
 import type { EpkRange } from '../../resource/index.ts';
 import type { ItemNumber, Posting, PostingCursor, ValueCursor } from '../../scan/index.ts';
 import type { StoreCursor } from '../../store/index.ts';
-import type { BlockScan, IndexReader, PostingScan } from '../indexing/index-reader.ts';
+import type { BlockScan, TermParts } from '../indexing/index-reader.ts';
 import { keyOfTerm } from '../indexing/index-runs.ts';
-import type { NumberSet } from './number-set.ts';
 
 /** Postings read between two chances to yield: a fraction of a millisecond. */
 const POSTINGS_PER_TURN = 1_024;
@@ -26,33 +25,9 @@ const POSTINGS_PER_TERM = 8;
 const MERGE_WORK_PER_POSTING = 4;
 
 /** The item numbers whose stored version a query must skip, because it is outdated or expired. */
-export class HiddenNumbers {
-  readonly #expired: readonly NumberSet[];
-  readonly #others = new Set<ItemNumber>();
-
-  /** The items of a logical partition that is being deleted count as `expired` too. */
-  constructor(expired: readonly NumberSet[]) {
-    this.#expired = expired.filter(({ isEmpty }) => !isEmpty);
-  }
-
-  get isEmpty(): boolean {
-    return this.#others.size === 0 && this.#expired.length === 0;
-  }
-
-  has(number: ItemNumber): boolean {
-    if (this.#others.has(number)) return true;
-    for (const numbers of this.#expired) if (numbers.has(number)) return true;
-    return false;
-  }
-
-  /** Whether the item is hidden only because it has expired. */
-  isExpired(number: ItemNumber): boolean {
-    return this.has(number) && !this.#others.has(number);
-  }
-
-  add(number: ItemNumber): void {
-    this.#others.add(number);
-  }
+export interface HiddenNumbers {
+  readonly isEmpty: boolean;
+  has(number: ItemNumber): boolean;
 }
 
 /** A source of sorted values, with the interface of the cursors of `scan`. */
@@ -67,55 +42,67 @@ export interface Passing {
   readonly turn: () => Promise<void>;
 }
 
-/** Produces a list lazily, at the first read. */
-type Late<T> = () => readonly T[] | Promise<readonly T[]>;
+export const NO_VALUES: Cursor<never> = { next: () => Promise.resolve([]), close: () => Promise.resolve() };
 
-/** Merges a cursor with a sorted list. */
+/** A cursor, with the values that have been read from it but not consumed. */
+class Lookahead<T> {
+  readonly cursor: Cursor<T>;
+  values: T[] = [];
+  place = 0;
+  isExhausted = false;
+
+  constructor(cursor: Cursor<T>) {
+    this.cursor = cursor;
+  }
+
+  get needsFill(): boolean {
+    return this.place === this.values.length && !this.isExhausted;
+  }
+
+  fill(values: T[], wanted: number): void {
+    this.values = values;
+    this.place = 0;
+    this.isExhausted = values.length < wanted;
+  }
+}
+
+/** Merges the sorted values of the store with those of an overlay, which often has none. */
 export class MergedCursor<T> implements Cursor<T> {
-  readonly #cursor: Cursor<T>;
-  readonly #makeExtra: Late<T>;
-  #extra: readonly T[] | undefined;
+  readonly #stored: Lookahead<T>;
+  readonly #added: Lookahead<T>;
   readonly #compare: (a: T, b: T) => number;
-  #extraPlace = 0;
-  #stored: T[] = [];
-  #storedPlace = 0;
-  #isExhausted = false;
 
-  constructor(cursor: Cursor<T>, extra: Late<T>, compare: (a: T, b: T) => number) {
-    this.#cursor = cursor;
-    this.#makeExtra = extra;
+  constructor(stored: Cursor<T>, added: Cursor<T>, compare: (a: T, b: T) => number) {
+    this.#stored = new Lookahead(stored);
+    this.#added = new Lookahead(added);
     this.#compare = compare;
   }
 
   async next(count: number): Promise<T[]> {
-    this.#extra ??= await this.#makeExtra();
-    const all = this.#extra;
-    if (all.length === 0) return this.#cursor.next(count);
+    const [stored, added] = [this.#stored, this.#added];
     const merged: T[] = [];
     while (merged.length < count) {
-      if (this.#storedPlace >= this.#stored.length && !this.#isExhausted) await this.#refill(count);
-      const stored = this.#stored[this.#storedPlace];
-      const extra = all[this.#extraPlace];
-      if (stored === undefined && extra === undefined) break;
-      if (extra === undefined || (stored !== undefined && this.#compare(stored, extra) < 0)) {
-        merged.push(stored as T);
-        this.#storedPlace++;
-      } else {
-        merged.push(extra);
-        this.#extraPlace++;
+      if (added.needsFill) added.fill(await added.cursor.next(count), count);
+      const extra = added.values[added.place];
+      if (stored.needsFill) {
+        if (extra === undefined && merged.length === 0) return await stored.cursor.next(count);
+        stored.fill(await stored.cursor.next(count), count);
       }
+      const value = stored.values[stored.place];
+      if (value !== undefined && (extra === undefined || this.#compare(value, extra) < 0)) {
+        merged.push(value);
+        stored.place++;
+      } else if (extra !== undefined) {
+        merged.push(extra);
+        added.place++;
+      } else break;
     }
     return merged;
   }
 
-  async #refill(count: number): Promise<void> {
-    this.#stored = await this.#cursor.next(count);
-    this.#storedPlace = 0;
-    this.#isExhausted = this.#stored.length < count;
-  }
-
+  /** The cursor of an overlay holds nothing that must be closed. */
   close(): Promise<void> {
-    return this.#cursor.close();
+    return this.#stored.cursor.close();
   }
 }
 
@@ -157,13 +144,13 @@ export interface TermPosting {
 
 /** Postings of the store, one by one, without those of hidden items. */
 export class StoredPostings implements Cursor<TermPosting> {
-  readonly #scan: PostingScan;
+  readonly #scan: TermParts;
   readonly #hidden: HiddenNumbers;
   readonly #turn: () => Promise<void>;
   #part: TermPart | undefined;
   #place = 0;
 
-  constructor(scan: PostingScan, { hidden, turn }: Passing) {
+  constructor(scan: TermParts, { hidden, turn }: Passing) {
     this.#scan = scan;
     this.#hidden = hidden;
     this.#turn = turn;
@@ -234,25 +221,14 @@ export class IndexPostings implements PostingCursor {
 
 const NOTHING = Buffer.alloc(0);
 
-/**
- * The numbers of the items in a range of partition keys, ascending. The index orders them by partition key
- * first, so all are gathered and then sorted.
- */
-export class KeyedNumbers implements Cursor<ItemNumber> {
-  readonly #scans: readonly PostingScan[];
-  readonly #range: EpkRange;
-  readonly #after: ItemNumber;
-  readonly #hidden: HiddenNumbers;
-  readonly #turn: () => Promise<void>;
+/** Sorted numbers that are gathered at the first read. */
+export class GatheredNumbers implements Cursor<ItemNumber> {
+  readonly #gather: () => Promise<Float64Array>;
   #numbers: Float64Array | undefined;
   #place = 0;
 
-  constructor(scans: readonly PostingScan[], range: EpkRange, after: ItemNumber, { hidden, turn }: Passing) {
-    this.#scans = scans;
-    this.#range = range;
-    this.#after = after;
-    this.#hidden = hidden;
-    this.#turn = turn;
+  constructor(gather: () => Promise<Float64Array>) {
+    this.#gather = gather;
   }
 
   async next(count: number): Promise<ItemNumber[]> {
@@ -262,43 +238,64 @@ export class KeyedNumbers implements Cursor<ItemNumber> {
     return page;
   }
 
-  async #gather(): Promise<Float64Array> {
-    const found: ItemNumber[] = [];
-    let first: TermText | undefined;
-    let isSorted = true;
-    let sinceTurn = 0;
-    for (const scan of this.#scans) {
-      for (;;) {
-        const part = scan.next();
-        if (part === undefined) {
-          if (scan.pending === undefined) break;
-          await scan.pending;
-          continue;
-        }
-        sinceTurn += POSTINGS_PER_TERM + part.numbers.length;
-        if (sinceTurn > POSTINGS_PER_TURN) {
-          sinceTurn = 0;
-          await this.#turn();
-        }
-        if (!inRange(keyOfTerm(part.term), this.#range)) continue;
-        first ??= part.term;
-        isSorted &&= part.term === first;
-        for (const number of part.numbers) {
-          if (number > this.#after && !this.#hidden.has(number)) found.push(number);
-        }
-      }
-    }
-    const numbers = new Float64Array(found);
-    return isSorted ? numbers : sortNumbersInTurns(numbers, this.#turn);
-  }
-
   close(): Promise<void> {
     return Promise.resolve();
   }
 }
 
-export function inRange(epk: string, range: EpkRange | undefined): boolean {
-  return range === undefined || (epk >= range.min && epk < range.max);
+/** The items of a range of partition keys above a number. The index orders them by partition key first. */
+export interface KeyedScan {
+  readonly range: EpkRange;
+  readonly after: ItemNumber;
+}
+
+/** The numbers of the stored items in the scan, ascending. */
+export async function storedKeyed(
+  scans: readonly TermParts[],
+  { range, after }: KeyedScan,
+  { hidden, turn }: Passing,
+): Promise<Float64Array> {
+  const found: ItemNumber[] = [];
+  let first: TermText | undefined;
+  let isSorted = true;
+  let sinceTurn = 0;
+  for (const scan of scans) {
+    for (;;) {
+      const part = scan.next();
+      if (part === undefined) {
+        if (scan.pending === undefined) break;
+        await scan.pending;
+        continue;
+      }
+      sinceTurn += POSTINGS_PER_TERM + part.numbers.length;
+      if (sinceTurn > POSTINGS_PER_TURN) {
+        sinceTurn = 0;
+        await turn();
+      }
+      if (!inRange(keyOfTerm(part.term), range)) continue;
+      first ??= part.term;
+      isSorted &&= part.term === first;
+      for (const number of part.numbers) if (number > after && !hidden.has(number)) found.push(number);
+    }
+  }
+  const numbers = new Float64Array(found);
+  return isSorted ? numbers : sortNumbersInTurns(numbers, turn);
+}
+
+/** The same for the postings of the overlays. */
+export async function unstoredKeyed(
+  postings: Cursor<TermPosting>,
+  { range, after }: KeyedScan,
+  { turn }: Passing,
+): Promise<Float64Array> {
+  const found: ItemNumber[] = [];
+  for (const { term, number } of await postings.next(Number.POSITIVE_INFINITY))
+    if (number > after && inRange(keyOfTerm(term), range)) found.push(number);
+  return sortNumbersInTurns(new Float64Array(found), turn);
+}
+
+function inRange(epk: string, range: EpkRange): boolean {
+  return epk >= range.min && epk < range.max;
 }
 
 export function comparePostings(a: TermPosting, b: TermPosting): number {
@@ -308,13 +305,13 @@ export function comparePostings(a: TermPosting, b: TermPosting): number {
 
 /** The item numbers of the stored postings, in posting order, without those of hidden items. */
 export class StoredNumbers implements Cursor<ItemNumber> {
-  readonly #scan: PostingScan;
+  readonly #scan: TermParts;
   readonly #hidden: HiddenNumbers;
   readonly #turn: () => Promise<void>;
   #part: readonly number[] = [];
   #place = 0;
 
-  constructor(scan: PostingScan, { hidden, turn }: Passing) {
+  constructor(scan: TermParts, { hidden, turn }: Passing) {
     this.#scan = scan;
     this.#hidden = hidden;
     this.#turn = turn;
@@ -356,24 +353,22 @@ export class StoredNumbers implements Cursor<ItemNumber> {
   }
 }
 
-/** Yields values with their item numbers: first those of the store, then those of the dirty items. */
+/** Yields values with their item numbers: first those of the store, then those of the overlays. */
 export class StoredValues implements ValueCursor {
   readonly #builder: ValueBlockBuilder;
   readonly #scan: BlockScan;
   readonly #turn: () => Promise<void>;
-  readonly #makeExtra: Late<TermPosting>;
-  #extra: readonly TermPosting[] | undefined;
-  #extraPlace = 0;
+  readonly #added: Cursor<TermPosting>;
 
   constructor(
     open: (builder: ValueBlockBuilder) => BlockScan,
     { hidden, turn }: Passing,
-    extra: Late<TermPosting>,
+    added: Cursor<TermPosting>,
   ) {
     this.#builder = new ValueBlockBuilder(hidden.isEmpty ? undefined : hidden);
     this.#scan = open(this.#builder);
     this.#turn = turn;
-    this.#makeExtra = extra;
+    this.#added = added;
   }
 
   async next(count: number): Promise<ValueBlock | undefined> {
@@ -384,9 +379,7 @@ export class StoredValues implements ValueCursor {
   }
 
   async #nextInMemory(count: number): Promise<ValueBlock | undefined> {
-    this.#extra ??= await this.#makeExtra();
-    const postings = this.#extra.slice(this.#extraPlace, this.#extraPlace + count);
-    this.#extraPlace += postings.length;
+    const postings = await this.#added.next(count);
     const builder = new ValueBlockBuilder();
     const numbers: ItemNumber[] = [];
     for (const [at, { term, number }] of postings.entries()) {
@@ -401,18 +394,15 @@ export class StoredValues implements ValueCursor {
   }
 }
 
-/** Counts the postings in a range, without those of hidden items. */
-export async function countOf(
-  reader: IndexReader,
-  range: { readonly from: TermText; readonly to: TermText },
-  passing: Passing,
-): Promise<number> {
-  if (passing.hidden.isEmpty) return reader.count(range.from, range.to);
-  const numbers = new StoredNumbers(reader.scan(range), passing);
-  for (let count = 0; ; ) {
-    const chunk = await numbers.next(POSTINGS_PER_TURN);
+/** Counts the values that a cursor has left. */
+export async function countOf<T>(cursor: Cursor<T>, turn: Passing['turn']): Promise<number> {
+  for (let count = 0; ; await turn()) {
+    const chunk = await cursor.next(POSTINGS_PER_TURN);
     count += chunk.length;
     if (chunk.length < POSTINGS_PER_TURN) return count;
-    await passing.turn();
   }
+}
+
+export function compareNumbers(a: number, b: number): number {
+  return a - b;
 }

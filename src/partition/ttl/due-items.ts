@@ -103,10 +103,9 @@ export class DueItems {
   /** Reports that the store now holds this version of the item. */
   flushed(item: DirtyItem): void {
     if (this.#asOf === undefined && this.#changed === undefined) return;
-    const before = item.stored?.visible;
+    const before = item.storedNumber;
     const after = item.peek().visible;
-    if (before !== undefined && before.incarnation !== after?.incarnation)
-      this.#note(before.incarnation, undefined);
+    if (before !== undefined && before !== after?.incarnation) this.#note(before, undefined);
     if (after !== undefined) this.#note(after.incarnation, after);
   }
 

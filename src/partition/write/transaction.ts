@@ -30,6 +30,7 @@ import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { KeyDeletions } from '../deletion/key-deletions.ts';
 import { planAhead } from '../look-ahead/own-writes.ts';
+import type { Overlay } from '../read/overlay.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
 import type { Decision, Intent, PutIntent, Stamp } from './intent.ts';
@@ -97,6 +98,8 @@ export interface TransactionOverlay {
     readonly key: ItemKey;
     readonly put: StoredPut;
   }[];
+  /** Further writes, in an overlay that the transaction keeps from query to query. */
+  readonly staged?: Overlay | undefined;
 }
 
 export interface TransactionOutcome {

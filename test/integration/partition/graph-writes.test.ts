@@ -14,7 +14,7 @@ test.each([
   await run("g.addV().property(id, 'a').property('n', 1).addV().property(id, 'b')");
   await run(`g.inject([${[...Array(300).keys()]}]).unfold().addV('filler').iterate()`);
   await run(script);
-  const lookups = vi.spyOn(DirtyItems.prototype, 'listWith');
+  const lookups = vi.spyOn(DirtyItems.prototype, 'snapshot');
   const visits = vi.spyOn(DirtyItem.prototype, 'form', 'get');
   try {
     expect(await run(script)).toHaveLength(1);

@@ -1,5 +1,4 @@
 /** Chooses how to find the documents of a filter: by key, through indexes, or by a full scan. */
-import type { SortedRequest } from '../../../engine/index.ts';
 import type { Filter, KeyInterval, PartitionKey } from '../../../resource/index.ts';
 import {
   type Doc,
@@ -109,18 +108,6 @@ export class Plan {
   /** Whether `filter` searches the engine's full-text or spatial index. */
   get isSearch(): boolean {
     return this.used.some(({ weights, geoFields }) => weights !== undefined || geoFields.length > 0);
-  }
-
-  /** The scalars that every match has in its fields. */
-  get required(): SortedRequest['required'] {
-    const required = [...this.#conjuncts].flatMap(([field, operators]) => {
-      // An item that the NoSQL API wrote may lack `_id`.
-      const path = field.startsWith('$') || field === '_id' ? undefined : fieldPaths(field)?.direct;
-      const operand = operators.find(([name]) => name === '$eq')?.[1] ?? null;
-      const value = scalarOf(operand, this.#isCollated) ?? undefined;
-      return path === undefined || value === undefined ? [] : [{ path, value }];
-    });
-    return required.length > 0 ? required : undefined;
   }
 
   /** The query's conditions, in the form that the planner of sorted indexes takes. */

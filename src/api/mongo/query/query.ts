@@ -273,7 +273,7 @@ export class Query {
       intendedContainerRid: record.rid,
       itemCountMax,
       waitMsMax: operation.remainingMs,
-      sorted: { ...sorted, required: plan?.required },
+      sorted,
       countOnly: sorted.rows === 'none',
       endsWhenFull,
       ...(continuation && { continuation }),
