@@ -9,6 +9,7 @@ import { measureTable } from './apis/table.mjs';
 import { measureYcsb } from './apis/ycsb.mjs';
 import { measureEmbeddings } from './embeddings/embeddings.mjs';
 import { measureLarge } from './large/large.mjs';
+import { measureMongoBesideWrites, measureNoSqlBesideWrites } from './parts/beside-writes.mjs';
 import { measureBookkeeping } from './parts/bookkeeping.mjs';
 import { measureCluster } from './parts/cluster.mjs';
 import { measureClusterLatency } from './parts/cluster-latency.mjs';
@@ -88,6 +89,8 @@ export const RATIOS = {
   ),
   mongo20000: compared((run) => measureMongo(run.sized(20_000), run)),
   mongo200000: compared((run) => measureMongo(run.sized(200_000), run)),
+  ordersBesideWrites: onPostgres((run) => measureNoSqlBesideWrites(run.sized(20_000), run)),
+  mongoBesideWrites: compared((run) => measureMongoBesideWrites(run.sized(20_000), run)),
   replicaSet: compared((run) => measureReplicaSet(run.sized(20_000), run)),
   gridfs: compared((run) => measureGridFs(run.sized(20, 1), run)),
   table: compared(measureTable),
