@@ -13,10 +13,8 @@ import { relative } from 'node:path';
 import { build } from 'rolldown';
 import { licencesOf } from './bundled-licences.js';
 
-/** Node.js 22 cannot `require` an ES module before 22.12. This package is installed for its `.wasm` file. */
-const ES_MODULES = ['quickjs-wasi'];
 const { dependencies } = JSON.parse(await readFile('package.json', 'utf8'));
-const INSTALLED = Object.keys(dependencies).filter((name) => !ES_MODULES.includes(name));
+const INSTALLED = Object.keys(dependencies);
 /** A process loads these files only if it uses their exports, and not because an index.ts names them. */
 const ONLY_IF_USED = /src[\\/](script|cluster)[\\/]/;
 const isInstalled = (id) => INSTALLED.some((name) => `${id}/`.startsWith(`${name}/`));

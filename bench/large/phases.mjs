@@ -26,7 +26,7 @@ async function settle({ engines, meter }) {
   const used = () => meter.read().cpu.nodes ?? 0;
   const isPacked = ({ objects }) => objects?.waitingBytes < PACKED_BYTES;
   await until(async () => (await engines.manage('GET', 'storage')).every(isPacked), 1_000);
-  for (let quiet = 0; quiet < QUIET.checks; ) {
+  for (let quiet = 0; quiet < QUIET.checks;) {
     const before = used();
     await sleep(QUIET.ms);
     quiet = used() - before < (QUIET.cores * QUIET.ms) / 1000 ? quiet + 1 : 0;

@@ -125,7 +125,7 @@ function proportionalKb(pid) {
 /** Waits until a server, `pid`, has had nothing to do for `seconds`. A checkpoint can begin after seven. */
 export async function settled(pid, seconds = 10, idleShare = 0.055) {
   let before = cpuSeconds(processTree(pid));
-  for (let quietSeconds = 0; quietSeconds < seconds; ) {
+  for (let quietSeconds = 0; quietSeconds < seconds;) {
     await new Promise((resolve) => setTimeout(resolve, 1_000));
     const now = cpuSeconds(processTree(pid));
     quietSeconds = now - before < idleShare ? quietSeconds + 1 : 0;

@@ -54,7 +54,7 @@ async function runAtRate(send, rate, seconds) {
   const gapMs = () => (-Math.log(1 - random()) * 1_000) / rate;
   let [busy, sent] = [0, 0];
   const call = async () => {
-    for (busy++; due.length > 0; ) {
+    for (busy++; due.length > 0;) {
       const dueMs = due.shift();
       await send(sent++);
       latencies.push(performance.now() - dueMs);

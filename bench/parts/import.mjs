@@ -18,7 +18,7 @@ const ORDERS_PER_WRITE = 500;
 /** `name` is the member with the id. */
 function writeOrders(path, megabytes, name) {
   let count = 0;
-  for (let bytes = 0; bytes < megabytes * 1e6; ) {
+  for (let bytes = 0; bytes < megabytes * 1e6;) {
     const orders = Array.from({ length: ORDERS_PER_WRITE }, () => ({
       [name]: `order-${++count}`,
       customer: `customer-${count % 5000}`,

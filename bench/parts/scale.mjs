@@ -184,7 +184,7 @@ export async function measureScale({ gb = 1, ...settings }) {
   assert(state.items === items && state.containers === containers, `${folder} has a run of another size`);
   await start();
   try {
-    for (state.phase ??= 0; state.phase < PHASES.length && hasTime() && (await PHASES[state.phase]()); )
+    for (state.phase ??= 0; state.phase < PHASES.length && hasTime() && (await PHASES[state.phase]());)
       state.phase++;
   } finally {
     writeFileSync(statePath, JSON.stringify(state));

@@ -92,7 +92,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
       });
     const rows: string[] = [];
     const places: { readonly continuationToken: string; readonly given: number }[] = [];
-    for (const iterator = iterate(made); iterator.hasMoreResults(); ) {
+    for (const iterator = iterate(made); iterator.hasMoreResults();) {
       const { resources = [], continuationToken } = await iterator.fetchNext();
       rows.push(...resources);
       if (continuationToken !== undefined) places.push({ continuationToken, given: rows.length });
@@ -106,7 +106,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     for (const { continuationToken, given } of places) {
       const rest: string[] = [];
       try {
-        for (const iterator = iterate(container, { continuationToken }); iterator.hasMoreResults(); )
+        for (const iterator = iterate(container, { continuationToken }); iterator.hasMoreResults();)
           rest.push(...((await iterator.fetchNext()).resources ?? []));
       } catch (error) {
         expect(error).toMatchObject({ code: 400 });
@@ -124,7 +124,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     const iterate = (continuationToken?: string) =>
       container.items.query<string>(query, { enableQueryControl: true, maxItemCount: 3, continuationToken });
     const pages = [];
-    for (let iterator = iterate(from); iterator.hasMoreResults(); ) {
+    for (let iterator = iterate(from); iterator.hasMoreResults();) {
       const { resources = [], continuationToken } = await iterator.fetchNext();
       pages.push({ resources, continuationToken });
       if (!isRenewed) continue;

@@ -1,7 +1,8 @@
 /** The NoSQL API of each region, signed in the browser. */
 // Browsers offer Web Crypto only over HTTPS or on localhost.
-import { hmac } from '@noble/hashes/hmac';
-import { sha256 } from '@noble/hashes/sha2';
+import { hmac } from '@noble/hashes/hmac.js';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { utf8ToBytes } from '@noble/hashes/utils.js';
 import type { CqlColumn } from '../../src/cli/files/csv/cql-csv.ts';
 import { askForSignIn, hasStatus, type Reply, send, serverDate } from './http.ts';
 import type { Item } from './json.ts';
@@ -28,7 +29,11 @@ function sign(key: string, method: string, path: Path): HeaderMap {
   if (type === '_statements') link = '';
   const date = serverDate();
   const secret = Uint8Array.from(atob(key), (character) => character.charCodeAt(0));
-  const digest = hmac(sha256, secret, `${method.toLowerCase()}\n${type}\n${link}\n${date.toLowerCase()}\n\n`);
+  const digest = hmac(
+    sha256,
+    secret,
+    utf8ToBytes(`${method.toLowerCase()}\n${type}\n${link}\n${date.toLowerCase()}\n\n`),
+  );
   const token = `type=master&ver=1.0&sig=${btoa(String.fromCharCode(...digest))}`;
   return { 'x-orrery-authorization': encodeURIComponent(token), 'x-ms-date': date };
 }

@@ -119,6 +119,6 @@ export function blobsOf({ account, checkpoints, logs }: Chain): { name: string; 
 /** The log entries in one block of an entries file. */
 export function entriesIn(block: Buffer): Buffer[] {
   const entries: Buffer[] = [];
-  for (const reader = new ByteReader(block); reader.remaining > 0; ) entries.push(reader.bytes());
+  for (const reader = new ByteReader(block); reader.remaining > 0;) entries.push(reader.bytes());
   return entries;
 }

@@ -241,7 +241,7 @@ export class BackupWriter {
   /** Copies a checkpoint through `StagedCopies`. The shard's leader verifies what it uploads. */
   async #stageCheckpoint({ name, sizeBytes }: ListedCheckpoint): Promise<boolean> {
     const { blobs, onProgress } = this.#options;
-    for (let offset = (await verifyBlocks(blobs, name, sizeBytes)).intactBytes; offset < sizeBytes; ) {
+    for (let offset = (await verifyBlocks(blobs, name, sizeBytes)).intactBytes; offset < sizeBytes;) {
       const staged = await this.#staged.append(name, { kind: 'stageCheckpoint', name, offset });
       if (staged === undefined) return false;
       offset += staged.sizeBytes;

@@ -41,7 +41,7 @@ type Limits = ReadonlyMap<PartitionPlan, VersionVector>;
  * until the limits reach a fixed point, which usually takes one scan.
  */
 export async function findLimits(source: EntrySource): Promise<Limits> {
-  for (let limits: Limits = new Map(); source.joint.length > 1; ) {
+  for (let limits: Limits = new Map(); source.joint.length > 1;) {
     const reached = new Map<PartitionPlan, VersionVector>();
     const needed = new Map(source.joint.map((plan) => [plan, new VersionVector()]));
     for (const plan of source.joint) {

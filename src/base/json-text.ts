@@ -94,7 +94,7 @@ export function endOfValue(text: Buffer, from: number): number {
 export function endOfValueBefore(text: Buffer, from: number, limit: number): number {
   if (!isNestedAt(text, from)) return endOfScalar(text, from);
   let depth = 0;
-  for (let at = from; at < limit; ) {
+  for (let at = from; at < limit;) {
     const byte = text[at] as number;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
     const brace = byte | BRACE_BIT;

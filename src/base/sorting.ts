@@ -46,7 +46,7 @@ function* mergeSteps<T>(
     return a.concat(b);
   }
   const merged: T[] = [];
-  for (let i = 0, j = 0; i < a.length || j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length || j < b.length;) {
     const takesFirst = j >= b.length || (i < a.length && compare(a[i] as T, b[j] as T) <= 0);
     merged.push(takesFirst ? (a[i++] as T) : (b[j++] as T));
     if (merged.length % slice === 0) yield;
@@ -82,7 +82,7 @@ function* mergeNumbers(from: Float64Array, to: Float64Array, at: number, width: 
   const middle = Math.min(from.length, at + width);
   const end = Math.min(from.length, at + 2 * width);
   let [i, j] = [at, middle];
-  for (let place = at; place < end; ) {
+  for (let place = at; place < end;) {
     const stop = Math.min(end, place + NUMBERS_SLICE);
     for (; place < stop; place++) {
       const takesFirst = j >= end || (i < middle && (from[i] as number) <= (from[j] as number));

@@ -71,7 +71,7 @@ const HASHED_PER_TURN = 262_144;
 /** The SHA-256 hash of a text in UTF-8. The caller calls `digest` on the result. */
 export function* digestSteps(text: string): Steps<Hash> {
   const hash = createHash('sha256');
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const end = endOfPiece(text, from, HASHED_PER_TURN);
     hash.update(text.slice(from, end));
     from = end;

@@ -133,7 +133,7 @@ function reasonOf(error: unknown): string {
 async function send(base: string, path: string, init: Sent): Promise<Received> {
   const file = /^cluster:(.+)/.exec(base)?.[1];
   if (file === undefined) return follow(new URL(base + path), init);
-  const { askCoordinator } = await import('../cluster/index.ts');
+  const { askCoordinator } = await import('./coordinator-module.ts');
   const response = await askCoordinator(file, path, init);
   return { status: response.status, bytes: Buffer.from(await response.arrayBuffer()) };
 }

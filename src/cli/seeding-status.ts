@@ -60,7 +60,7 @@ export async function followSeeding(
 ): Promise<number> {
   const followed = new Set<string>();
   let [shown, reachedBytes, patience] = ['', 0, 0];
-  for (let code: number | undefined; ; ) {
+  for (let code: number | undefined; ;) {
     if (code === undefined) code = await Promise.race([adding, sleep(POLL_MS.adding, undefined)]);
     else await sleep(POLL_MS.added);
     const [all, storage] = await Promise.all([

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 
 const { spawn }: typeof import('node:child_process') = require('node:child_process');
 
-/** Decision 007 gives the reasons. `npm start` repeats them, because Node.js 20 has no `execve`. */
+/** Decision 007 gives the reasons. `npm start` repeats them, which saves it the second start. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
 /** As in stop-signals.ts, which this file cannot import. */
 const ECHO_MS = 500;
@@ -55,8 +55,7 @@ function supervise(argv: readonly string[]): void {
 
 /**
  * Starts this process again with the flags that its caller has not set. It keeps its id, which service
- * managers and fault tests signal. Node.js can do that from version 22.15 on, but not on Windows, and an IPC
- * channel would close.
+ * managers and fault tests signal. Windows cannot do that, and an IPC channel would close.
  */
 function restartWithFlags(self: NodeJS.Process): void {
   const given = `${self.execArgv.join(' ')} ${self.env.NODE_OPTIONS}`.replaceAll('_', '-');
@@ -68,12 +67,11 @@ function restartWithFlags(self: NodeJS.Process): void {
     Object.hasOwn(self, 'permission')
   )
     return;
-  if ('execve' in self && typeof self.execve === 'function')
-    self.execve(
-      self.execPath,
-      [self.execPath, ...missing, ...self.execArgv, ...self.argv.slice(1)],
-      self.env,
-    );
+  self.execve?.(
+    self.execPath,
+    [self.execPath, ...missing, ...self.execArgv, ...self.argv.slice(1)],
+    self.env,
+  );
 }
 
 module.exports = { restartWithFlags, spawnServer, supervise, V8_FLAGS };

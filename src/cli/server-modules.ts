@@ -1,4 +1,3 @@
 /** What `orrery start` loads. Loading a module's whole index.ts would also load what only a cluster uses. */
 export { createLogger, openTelemetry } from '../deployment/index.ts';
-export { keepHeapFloor } from '../runtime/index.ts';
 export { limitMemory, openEmulatorServices, startServer } from '../server/index.ts';

@@ -45,11 +45,7 @@ export async function serve(
   const stopped = firstStopSignal(supervisor);
   try {
     // Loaded only here: help and the client commands need none of the server's modules.
-    const { createLogger, keepHeapFloor, limitMemory, openTelemetry, startServer } = await import(
-      './server-modules.ts'
-    );
-    // Without `execve`, the launcher cannot add this flag.
-    if (!process.execArgv.some((flag) => flag.startsWith('--initial-old-space-size'))) keepHeapFloor();
+    const { createLogger, limitMemory, openTelemetry, startServer } = await import('./server-modules.ts');
     const logger = createLogger(options, terminal.err);
     for (const line of misspelledVariables(environment())) logger.warn(line);
     let isStarting = true;

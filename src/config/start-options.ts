@@ -18,8 +18,7 @@ import { OPTIONS, WELL_KNOWN_KEY } from './options.ts';
 
 /** The paths of a PEM certificate and its key, or of a PKCS #12 archive that holds both. */
 export type CertificateFiles =
-  | { readonly cert: string; readonly key: string }
-  | { readonly archive: string; readonly passphrase: string };
+  { readonly cert: string; readonly key: string } | { readonly archive: string; readonly passphrase: string };
 
 /** What `orrery start` was asked for: valid, complete, deeply frozen. */
 export interface StartOptions {

@@ -23,3 +23,15 @@ test.each([
   const { traces, warnings } = readTelemetryOptions({ ...ENDPOINT, [name]: value });
   expect([traces, warnings[0]]).toEqual([undefined, expect.stringContaining(name)]);
 });
+
+test.each([
+  ['', '', 1, true, 0],
+  ['always_off', '', 0, false, 0],
+  ['parentbased_traceidratio', '0.01', 0.01, true, 0],
+  ['traceidratio', 'half', 1, false, 1],
+  ['xray', '', 1, true, 1],
+])('the sampler %j with %j traces a share of %d', (name, argument, ratio, followsParent, warned) => {
+  const env = { ...ENDPOINT, OTEL_TRACES_SAMPLER: name, OTEL_TRACES_SAMPLER_ARG: argument };
+  const { sampling, warnings } = readTelemetryOptions(env);
+  expect([sampling, warnings.length]).toEqual([{ ratio, followsParent }, warned]);
+});

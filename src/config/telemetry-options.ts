@@ -12,6 +12,14 @@ export interface TelemetryOptions {
   readonly metricTimeoutMs: number;
   /** Counters and histograms are exported as increases. */
   readonly isDelta?: boolean;
+  /** The share of requests that are traced. With `followsParent`, a request's `traceparent` decides first. */
+  readonly sampling: { readonly ratio: number; readonly followsParent: boolean };
+  readonly spanBatches: {
+    readonly scheduledDelayMillis: number;
+    readonly exportTimeoutMillis: number;
+    readonly maxQueueSize: number;
+    readonly maxExportBatchSize: number;
+  };
   /** Other programs share these variables, so a value that Orrery cannot use does not fail a start. */
   readonly warnings: readonly string[];
 }
@@ -21,21 +29,53 @@ export function readTelemetryOptions(env: Environment): TelemetryOptions {
   const isDisabled = env.OTEL_SDK_DISABLED?.trim().toLowerCase() === 'true';
   const traces = isDisabled ? undefined : readSignal(env, 'TRACES', warnings);
   const metrics = isDisabled ? undefined : readSignal(env, 'METRICS', warnings);
-  const readMs = (name: string, standard: number): number => {
+  const readCount = (signal: Protocol | undefined, name: string, standard: number): number => {
     const text = env[name]?.trim();
-    if (!text || metrics === undefined) return standard;
+    if (!text || signal === undefined) return standard;
     if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-    warnings.push(`${name} must be a number of milliseconds; using ${standard}`);
+    warnings.push(`${name} must be a positive whole number; using ${standard}`);
     return standard;
   };
-  const metricIntervalMs = readMs('OTEL_METRIC_EXPORT_INTERVAL', 60_000);
-  const metricTimeoutMs = readMs('OTEL_METRIC_EXPORT_TIMEOUT', 30_000);
+  const metricIntervalMs = readCount(metrics, 'OTEL_METRIC_EXPORT_INTERVAL', 60_000);
+  const metricTimeoutMs = readCount(metrics, 'OTEL_METRIC_EXPORT_TIMEOUT', 30_000);
+  const spanBatches = {
+    scheduledDelayMillis: readCount(traces, 'OTEL_BSP_SCHEDULE_DELAY', 5_000),
+    exportTimeoutMillis: readCount(traces, 'OTEL_BSP_EXPORT_TIMEOUT', 30_000),
+    maxQueueSize: readCount(traces, 'OTEL_BSP_MAX_QUEUE_SIZE', 2_048),
+    maxExportBatchSize: readCount(traces, 'OTEL_BSP_MAX_EXPORT_BATCH_SIZE', 512),
+  };
+  const sampling = readSampling(traces ? env : {}, warnings);
   const preference = 'OTEL_EXPORTER_OTLP_METRICS_TEMPORALITY_PREFERENCE';
   const temporality = (metrics && env[preference]?.trim().toLowerCase()) || 'cumulative';
   const isDelta = temporality === 'delta' || temporality === 'lowmemory';
   if (!isDelta && temporality !== 'cumulative')
     warnings.push(`${preference} must be cumulative, delta or lowmemory; using cumulative`);
-  return { traces, metrics, metricIntervalMs, metricTimeoutMs, ...(isDelta && { isDelta }), warnings };
+  return {
+    traces,
+    metrics,
+    metricIntervalMs,
+    metricTimeoutMs,
+    ...(isDelta && { isDelta }),
+    sampling,
+    spanBatches,
+    warnings,
+  };
+}
+
+function readSampling(env: Environment, warnings: string[]): TelemetryOptions['sampling'] {
+  const name = env.OTEL_TRACES_SAMPLER?.trim().toLowerCase() || 'parentbased_always_on';
+  const followsParent = name.startsWith('parentbased_');
+  const root = name.replace(/^parentbased_/, '');
+  if (root === 'always_on' || root === 'always_off')
+    return { ratio: root === 'always_on' ? 1 : 0, followsParent };
+  if (root !== 'traceidratio') {
+    warnings.push('OTEL_TRACES_SAMPLER names an unknown sampler; using parentbased_always_on');
+    return { ratio: 1, followsParent: true };
+  }
+  const ratio = Number(env.OTEL_TRACES_SAMPLER_ARG?.trim() || 1);
+  if (ratio >= 0 && ratio <= 1) return { ratio, followsParent };
+  warnings.push('OTEL_TRACES_SAMPLER_ARG must be a number from 0 to 1; using 1');
+  return { ratio: 1, followsParent };
 }
 
 /** No warning echoes an endpoint, which may hold a password. */

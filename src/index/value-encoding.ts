@@ -278,7 +278,7 @@ function decodePayload(payload: Uint8Array): string {
 /** Decodes a payload with escapes, or with lone surrogates, which the native decoder would replace. */
 function decodeOddPayload(payload: Uint8Array): string {
   let text = '';
-  for (let i = 0; i < payload.length; ) {
+  for (let i = 0; i < payload.length;) {
     const first = payload[i] as number;
     const size = first < 0x80 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
     if (first === ESCAPE) {

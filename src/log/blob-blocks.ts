@@ -117,7 +117,7 @@ export async function* readBlocks(blobs: BlobStore, name: string, end: number): 
   if (end === 0) return;
   // Each read may be a round trip, so it also fetches the next header.
   let header = await blobs.read(name, 0, BLOCK_HEADER_BYTES);
-  for (let offset = 0; offset < end; ) {
+  for (let offset = 0; offset < end;) {
     const { payload, extra } = await readAfter(header, blobs, name, offset, BLOCK_HEADER_BYTES);
     header = extra;
     offset += BLOCK_HEADER_BYTES + payload.length;
@@ -131,7 +131,7 @@ export async function* intactBlocks(
   name: string,
 ): AsyncGenerator<{ readonly offset: number; readonly payload: Buffer }> {
   const size = await blobs.size(name);
-  for (let offset = 0; offset + BLOCK_HEADER_BYTES <= size; ) {
+  for (let offset = 0; offset + BLOCK_HEADER_BYTES <= size;) {
     const payload = await readBlock(blobs, name, offset).catch((error: unknown) => {
       if (!(error instanceof BlobDamagedError)) throw error;
     });

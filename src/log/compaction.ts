@@ -184,7 +184,7 @@ function dataBytes({ extent }: SealedSegment): number {
 }
 
 function* piecesOf(entries: readonly Uint8Array[]): Generator<readonly Uint8Array[]> {
-  for (let from = 0; from < entries.length; ) {
+  for (let from = 0; from < entries.length;) {
     let to = from;
     for (let bytes = 0; to < entries.length && bytes < PIECE_BYTES; to++)
       bytes += FRAME_HEADER_BYTES + (entries[to] as Uint8Array).length;

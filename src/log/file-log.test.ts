@@ -41,7 +41,7 @@ async function fill(log: FileLog, partition: number, count: number): Promise<voi
 
 async function readAll(log: FileLog, partition: number): Promise<string[]> {
   const found: string[] = [];
-  for (let next = log.head(partition); next <= log.tail(partition); ) {
+  for (let next = log.head(partition); next <= log.tail(partition);) {
     const entries = await log.read(partition, next, 3000);
     for (const entry of entries) found.push(Buffer.from(entry).toString());
     next += entries.length;
@@ -71,7 +71,7 @@ describe('groups', () => {
     await Promise.all(appends);
     expect(disk.counts.sync - before).toBe(1);
     const loop = async (partition: number): Promise<void> => {
-      for (let tail = log.tail(partition); tail < 10; )
+      for (let tail = log.tail(partition); tail < 10;)
         tail = await log.append(partition, tail, [Buffer.from('y')]);
     };
     await Promise.all(Array.from({ length: 50 }, (_, index) => loop(index + 2)));

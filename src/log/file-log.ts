@@ -107,7 +107,7 @@ export async function replaceFileLog(
     await withNew(fill);
     await withNew(async (log) => {
       for (const partition of log.partitions())
-        for (let lsn = log.head(partition); lsn <= log.tail(partition); )
+        for (let lsn = log.head(partition); lsn <= log.tail(partition);)
           lsn += (await log.read(partition, lsn, VERIFY_BYTES)).length;
     });
     return await commitReplacement(disk, directory);

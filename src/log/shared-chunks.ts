@@ -123,7 +123,7 @@ function chunksOf(entry: Buffer, bodies: readonly Uint8Array[]): HashedChunk[] {
 
 /** The content chooses the boundaries, so an insertion changes only the chunks around it. */
 function* split(whole: Uint8Array, mean: number): Generator<HashedChunk> {
-  for (let start = 0; start < whole.length; ) {
+  for (let start = 0; start < whole.length;) {
     const limit = start + mean + mean / 2;
     const end = limit >= whole.length ? whole.length : peakOf(whole, start + mean / 4, limit);
     const bytes = whole.subarray(start, end);

@@ -350,7 +350,7 @@ function openEdits(placed: readonly PlacedEdit[], isDone: (dot: Dot) => boolean)
     }
     return false;
   };
-  for (let size = -1; size !== open.size; ) {
+  for (let size = -1; size !== open.size;) {
     size = open.size;
     for (const edit of placed) if (!open.has(edit) && hasToStay(edit)) open.add(edit);
   }

@@ -257,7 +257,7 @@ async function applyLogged(
   turn: () => Promise<void>,
 ): Promise<void> {
   const { items, sequencer, rollback, durable, applied } = partition;
-  for (let from = 0; from < entries.length; ) {
+  for (let from = 0; from < entries.length;) {
     if (from > 0) await turn();
     while (rollback.isDue) await rollback.run();
     if (partition.isEnded) return;

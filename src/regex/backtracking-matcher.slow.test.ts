@@ -21,7 +21,7 @@ function all(pattern: string, modifiers: string, text: string): (string | undefi
   const tried = programOf(pattern, modifiers);
   const search = new BacktrackingMatcher(tried, text);
   const found: (string | undefined)[][] = [];
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const match = finish(search.find(from));
     if (match === undefined) return found;
     found.push(Array.from({ length: tried.groupCount + 1 }, (_, group) => search.group(group)));

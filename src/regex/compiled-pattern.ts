@@ -82,7 +82,7 @@ export function compilePattern(
     },
     *matches(text) {
       if (areAllShort(regex, text, groupCount)) {
-        for (const matcher = regex.matcher(text); matcher.find(); )
+        for (const matcher = regex.matcher(text); matcher.find();)
           yield { start: matcher.start(), groups: numbers.map((group) => matcher.group(group) ?? undefined) };
         return;
       }

@@ -56,7 +56,7 @@ function matchesOfSearch(regex: RE2JS, text: string) {
 
 function matchesOfLibrary(regex: RE2JS, text: string) {
   const found = [];
-  for (const matcher = regex.matcher(text); matcher.find(); ) {
+  for (const matcher = regex.matcher(text); matcher.find();) {
     const groups = Array.from({ length: regex.groupCount() + 1 }, (_, at) => matcher.group(at) ?? undefined);
     found.push([matcher.start(), ...groups]);
   }
@@ -142,7 +142,7 @@ describe('finds the matches and groups that the library finds', () => {
     const regex = compile('(?<!c)a[ab]{30}([cd])');
     const texts = ['c', 'd', 'e'].map((end) => `${randomLetters(20_000)}a${'b'.repeat(30)}${end}`);
     const searches = texts.map((text) => new NfaSearch(regex, text, 1));
-    for (let open = searches.map((search) => search.find(0)); open.length > 0; )
+    for (let open = searches.map((search) => search.find(0)); open.length > 0;)
       open = open.filter((steps) => steps.next().done !== true);
     expect(searches.map((search) => search.group(1))).toEqual(['c', 'd', undefined]);
   });

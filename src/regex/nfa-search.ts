@@ -127,7 +127,7 @@ export class NfaSearch {
     let idle: DfaState | undefined;
     let idlePlace = 0;
     let found: boolean | undefined;
-    for (let end = place + STEPS_PER_PIECE; found === undefined && place < end; ) {
+    for (let end = place + STEPS_PER_PIECE; found === undefined && place < end;) {
       if (state.isIdle) {
         if (isAnchored && place > 0) return false;
         idle = state;
@@ -167,7 +167,7 @@ export class NfaSearch {
     let threads = this.#lookbehinds;
     let best: Thread | undefined;
     let threadsAtEnd = threads;
-    for (let place = this.#place; ; ) {
+    for (let place = this.#place; ;) {
       const code = this.#codeAt(place);
       const left = this.#advance(threads, place, code, best === undefined ? this.#unset : undefined);
       if (this.#nfa.matched !== undefined) {

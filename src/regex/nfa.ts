@@ -133,7 +133,7 @@ export class Nfa {
   ): boolean {
     const visit = this.#visit;
     let places = firstPlaces;
-    for (let at = first, open = 0; ; ) {
+    for (let at = first, open = 0; ;) {
       let goesOn = false;
       if (at.visit !== visit) {
         at.visit = visit;

@@ -44,7 +44,7 @@ async function countAfter(
   const covered = partition.coveredLsn(new VersionVector(n > 0 ? [...others, [origin, n]] : others));
   let entriesLeft = partition.vector.get(origin) - n;
   let writes = 0;
-  for (let lsn = Math.max(covered + 1, partition.history.log.head()); entriesLeft > 0; ) {
+  for (let lsn = Math.max(covered + 1, partition.history.log.head()); entriesLeft > 0;) {
     // The log may be trimmed or split meanwhile.
     const entries = await partition
       .read(lsn, READ_BYTES)

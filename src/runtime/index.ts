@@ -83,7 +83,6 @@ export { createTlsNetwork, type MutualTls, NODE_TLS_NAME } from './net/tls-netwo
 export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
-export { keepHeapFloor } from './process/heap-floor.ts';
 export { startJobThread } from './process/job-thread.ts';
 export { type Job, type JobContext, type JobOrder, type JobThread, runJob } from './process/jobs.ts';
 export { containerMemoryLimit, guardMemory } from './process/memory-guard.ts';

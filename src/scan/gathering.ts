@@ -304,7 +304,7 @@ async function gatherScan(
   const seek = after >= 0 && isPoint ? { after: { value: range.from, number: after } } : {};
   const cursor = source.scanIndexNumbers({ pathId, range, ...seek });
   try {
-    for (let read = 0; ; ) {
+    for (let read = 0; ;) {
       const want = Math.min(GATHER_CHUNK, limit - read + 1);
       const found = await cursor.next(want);
       read += found.length;
@@ -447,7 +447,7 @@ async function gatherOthers(
   const numbers: ItemNumber[] = [];
   const cursor = source.scanNumbers({ isBare: true, ...(after < 0 ? {} : { after }) });
   try {
-    for (let place = 0; ; ) {
+    for (let place = 0; ;) {
       const found = await cursor.next(GATHER_CHUNK);
       for (const number of found) {
         while ((known[place] as number) < number) place++;

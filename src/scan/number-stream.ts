@@ -121,7 +121,7 @@ export async function intersectSorted(
   const common = new Float64Array(Math.min(a.length, b.length));
   let length = 0;
   let steps = 0;
-  for (let i = 0, j = 0; i < a.length && j < b.length; ) {
+  for (let i = 0, j = 0; i < a.length && j < b.length;) {
     const x = a[i] as number;
     const y = b[j] as number;
     if (x === y) common[length++] = x;

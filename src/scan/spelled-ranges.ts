@@ -23,7 +23,7 @@ export async function* filteredRanges(
 ): AsyncGenerator<IndexScope | ValueBlock | undefined> {
   if (spellings === undefined) return yield { pathId, range };
   const end = range.to.toString('latin1');
-  for (let edge = spellings.from(''); edge !== undefined && edge < end; ) {
+  for (let edge = spellings.from(''); edge !== undefined && edge < end;) {
     await meter.began();
     const postings = await seek(source, { pathId, range: { from: latin1Bytes(edge), to: range.to } });
     const [first, second] = postings;

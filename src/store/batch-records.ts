@@ -57,7 +57,7 @@ export class BatchRecords {
     try {
       for (const prefix of Float64Array.from(this.#groups.keys()).sort()) {
         const sorted = await sortInTurns(this.#groups.get(prefix) ?? [], compareRecords, turn);
-        for (let place = 0; place < sorted.length; ) {
+        for (let place = 0; place < sorted.length;) {
           place = addSome(sorted, place, writer);
           await (writer.isFull ? writer.drain() : turn());
         }

@@ -11,7 +11,7 @@ export async function* scanBatches(
 ): AsyncGenerator<[key: Buffer, value: Buffer][]> {
   const cursor = snapshot.scan(range);
   try {
-    for (let count = COUNT_MIN; ; ) {
+    for (let count = COUNT_MIN; ;) {
       const records = await cursor.next(count);
       if (records.length > 0) yield records;
       if (records.length < count) return;

@@ -54,7 +54,7 @@ function* readsOf(file: RunFile): Generator<BlockHandle[], undefined> {
   const root = file.readRoot();
   for (let outer = 0; outer < root.count; outer++) {
     const index = file.readBlock(root.handle(outer));
-    for (let place = 0; place < index.count; ) {
+    for (let place = 0; place < index.count;) {
       const end = index.handle(place).offset + READ_BYTES;
       const handles: BlockHandle[] = [];
       while (place < index.count && index.handle(place).offset < end) handles.push(index.handle(place++));

@@ -42,7 +42,7 @@ async function load(api, container, lines, ...flags) {
 async function stored(api, container) {
   if (api !== 'nosql') {
     const rows = [];
-    for (let page: { rows: string[]; continuation?: string } | undefined; !page || page.continuation; ) {
+    for (let page: { rows: string[]; continuation?: string } | undefined; !page || page.continuation;) {
       page = await ask(api, container, { items: 'read', continuation: page?.continuation });
       rows.push(...page.rows);
     }

@@ -30,7 +30,7 @@ function clientOf(endpoint: string): SqlClient {
 async function idsIn(endpoint: string): Promise<Set<string>> {
   const ids = new Set<string>();
   const client = clientOf(endpoint);
-  for (let continuation = ''; ; ) {
+  for (let continuation = ''; ;) {
     const headers = {
       'x-ms-max-item-count': '1000',
       ...(continuation && { 'x-ms-continuation': continuation }),

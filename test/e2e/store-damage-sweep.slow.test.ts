@@ -75,7 +75,7 @@ async function served(b: SqlClient, ask: () => Promise<Answer>, isWrite = false)
 
 async function queryVersions(client: SqlClient, b: SqlClient) {
   const versions = new Map<string, number>();
-  for (let headers = QUERY.headers; ; ) {
+  for (let headers = QUERY.headers; ;) {
     const page = await served(b, () => client.ask('POST', DOCS, { ...QUERY, headers }));
     expect(page.status, page.text.slice(0, 300)).toBe(200);
     for (const { id, version } of page.json.Documents) versions.set(id, version);

@@ -92,7 +92,7 @@ function markersText(body) {
 export async function answerOf(request, statement) {
   const isPaged = statement.startsWith(PAGED);
   const rows = [];
-  for (let state; ; ) {
+  for (let state; ;) {
     const paging = isPaged
       ? [Buffer.of(state ? 0x0c : 0x04, 0, 0, 0, 3), ...(state ? [sized(state)] : [])]
       : [Buffer.of(0)];

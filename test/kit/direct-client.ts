@@ -38,7 +38,7 @@ const NAMES = {
 
 /** The tokens of a head: id, value, and the bytes of the whole token. */
 export function* tokensOf(head: Buffer) {
-  for (let at = 24; at < head.length; ) {
+  for (let at = 24; at < head.length;) {
     const type = head[at + 2];
     const lengthBytes = type >= 7 && type <= 12 ? [1, 2, 4][(type - 7) % 3] : 0;
     const size = lengthBytes ? head.readUIntLE(at + 3, lengthBytes) : ([1, 2, 4, 4, 8, 8, 16][type] ?? 8);

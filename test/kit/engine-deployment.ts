@@ -258,7 +258,7 @@ export class EngineRegion {
     for (const number of numbers) {
       const [mine, theirs] = [this.host.get(number), other.host.get(number)];
       if (mine === undefined || theirs === undefined) continue;
-      for (let lsn = theirs.coveredLsn(mine.vector) + 1; lsn <= theirs.tail(); ) {
+      for (let lsn = theirs.coveredLsn(mine.vector) + 1; lsn <= theirs.tail();) {
         const entries = await theirs.read(lsn, 1 << 24);
         await mine.receive(entries);
         lsn += entries.length;

@@ -37,7 +37,7 @@ export function managementSender(server) {
   const success = (status) => (status < 300 ? 200 : status);
   const complete = async (path, request) => {
     const answer = await ask(new URL(path, server.management), request);
-    for (const poll = answer.headers.get('azure-asyncoperation'); poll !== null; ) {
+    for (const poll = answer.headers.get('azure-asyncoperation'); poll !== null;) {
       const { body } = await ask(poll);
       if (body.status === 'Failed') return { ...answer, status: 400, body };
       if (body.status === 'Succeeded') break;

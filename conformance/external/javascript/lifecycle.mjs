@@ -30,7 +30,7 @@ const KINDS = {
     reader = undefined;
     const changes = [];
     // The first round over the ranges may end at one that has just split.
-    for (let idle = 0; idle < 3; ) {
+    for (let idle = 0; idle < 3;) {
       const { result, statusCode } = await open.readNext();
       changes.push(...result);
       idle = statusCode === 304 ? idle + 1 : 0;

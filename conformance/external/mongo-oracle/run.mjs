@@ -143,7 +143,7 @@ async function sessionStep(file, db, step) {
 }
 
 const chosenOf = (kind) => load(kind).filter((record) => isChosen(`${kind} ${record.src}`));
-for (const records = chosenOf('project'); records.length > 0; ) {
+for (const records = chosenOf('project'); records.length > 0;) {
   await Promise.all(records.splice(0, 8).map((record) => attempt(() => projectCase(record))));
 }
 for (const record of chosenOf('update')) await attempt(() => updateCase(record));

@@ -138,7 +138,7 @@ const growsFaster = ([small, large]) =>
 /** Prints a line for a named shape, and for any other that has a finding. */
 async function compare(commands, name) {
   const warmMs = name ? 1000 * Number(options['warm-seconds']) : 0;
-  for (const endMs = performance.now() + warmMs; performance.now() < endMs; )
+  for (const endMs = performance.now() + warmMs; performance.now() < endMs;)
     await atBothSizes(commands, { rounds: 1, roundMs: 500 });
   let pairs = name ? undefined : await atBothSizes(commands, { rounds: 1, roundMs: 0 });
   if (name || growsFaster(pairs)) pairs = await atBothSizes(commands, { rounds: 3, roundMs: name ? 250 : 0 });

@@ -14,7 +14,7 @@ test('the change feed and the size estimates of a table on two shards, through s
     WITH cosmosdb_provisioned_throughput = 20000`);
   let pageState: string | undefined;
   const catchUp = async (query = FEED) => {
-    for (const changes = []; ; ) {
+    for (const changes = []; ;) {
       const page = await client.execute(query, [new Date(1000)], { pageState, fetchSize: 7 });
       expect(page.rows.length).toBeLessThanOrEqual(7);
       pageState = page.pageState;

@@ -63,7 +63,7 @@ test('the text and geospatial indexes of b77b74bc give its answers, until and af
   const { server, recorded } = await startOn('b77b74bc-search.json.br');
   const regions = server.regions.map(({ apis }) => connect(apis.mongo).db('shop'));
   expect(recorded.filter(({ found }) => found.length > 0)).toHaveLength(5);
-  for (let isNarrow = false; !isNarrow; ) {
+  for (let isNarrow = false; !isNarrow;) {
     isNarrow = true;
     for (const db of regions)
       for (const { command, readMax, found } of recorded) {

@@ -1,6 +1,6 @@
 /** Runs the file readers of `orrery import` in the browser. They load with the first upload. */
-import { sha256 } from '@noble/hashes/sha2';
-import { bytesToHex } from '@noble/hashes/utils';
+import { sha256 } from '@noble/hashes/sha2.js';
+import { bytesToHex, utf8ToBytes } from '@noble/hashes/utils.js';
 import type { OtherApi } from '../../../src/cli/files/item-ids.ts';
 import { openItems, type ReadOptions } from '../../../src/cli/files/item-rows.ts';
 import { seriesOf } from '../../../src/cli/files/mongodump/collections.ts';
@@ -25,7 +25,7 @@ export async function unpacked(file: File, bytesMax: number): Promise<FileBytes>
   if (bytes[0] !== 0x1f || bytes[1] !== 0x8b) return bytesInMemory(file.name, bytes);
   const reader = file.stream().pipeThrough(new DecompressionStream('gzip')).getReader();
   const parts: BlobPart[] = [];
-  for (let size = 0; size <= bytesMax; ) {
+  for (let size = 0; size <= bytesMax;) {
     const { done, value } = await reader.read().catch(() => {
       throw new Error('The browser cannot unpack this file. It may be damaged; try "orrery import".');
     });
@@ -79,7 +79,7 @@ export async function readRows(
   const { api, format, rows } = await openItems(bytes, {
     ...options,
     keyNames: paths.map(([name = '']) => name),
-    sha256: (text) => bytesToHex(sha256(text)),
+    sha256: (text) => bytesToHex(sha256(utf8ToBytes(text))),
     note,
   }).catch((error: Error) => {
     throw Object.assign(error, { message: withCommand(error.message) });

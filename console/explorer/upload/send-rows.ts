@@ -36,7 +36,7 @@ export function upsertThrough({ api, writer, database, container }: Target, text
 
 /** Batches go one after another, so that an edge finds its vertices. */
 export async function sendRows(upsert: Upsert, texts: string[], report: Report): Promise<void> {
-  for (let done = 0; done < texts.length; ) {
+  for (let done = 0; done < texts.length;) {
     report(`${formatNumber(done)} of ${formatNumber(texts.length)}`);
     const batch = firstFitting(
       texts.slice(done, done + BATCH.items),

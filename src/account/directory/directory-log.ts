@@ -85,7 +85,7 @@ export interface RecoveredState {
 export async function recoverState(log: Log): Promise<RecoveredState | undefined> {
   const recovery = new Recovery();
   const tail = log.tail(DIRECTORY_PARTITION);
-  for (let next: Lsn = log.head(DIRECTORY_PARTITION); next <= tail; ) {
+  for (let next: Lsn = log.head(DIRECTORY_PARTITION); next <= tail;) {
     const entries = await log.read(DIRECTORY_PARTITION, next, READ_BYTES);
     assert(entries.length > 0, 'a log has entries up to its tail');
     for (const entry of entries) recovery.add(entry);

@@ -127,10 +127,7 @@ export interface Faults {
 }
 
 export type Fault =
-  | LinkFault
-  | { readonly kind: 'pause'; readonly region: string }
-  | ClockFault
-  | RequestFault;
+  LinkFault | { readonly kind: 'pause'; readonly region: string } | ClockFault | RequestFault;
 
 export type ClockFault =
   /** Sets the region's wall clock ahead by `ms`. */

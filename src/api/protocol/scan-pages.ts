@@ -13,7 +13,7 @@ export async function* scanPages(
   first: ScanRequest,
   { payer, nextSize }: PagingOptions = {},
 ): AsyncGenerator<ScanResult, void> {
-  for (let request = first; ; ) {
+  for (let request = first; ;) {
     const page = await items.scan(request);
     if (payer !== undefined) payer.charge += page.charge;
     if (payer?.examined !== undefined) payer.examined += page.examinedCount;

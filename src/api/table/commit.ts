@@ -38,8 +38,7 @@ interface Committed {
 }
 
 type Answer =
-  | Committed
-  | { readonly index: number; readonly error: WireError | Pick<TableError, 'code' | 'message'> };
+  Committed | { readonly index: number; readonly error: WireError | Pick<TableError, 'code' | 'message'> };
 
 /** Is told the index of each write before it is decided, so that a failure can name it. */
 type OnWrite = (index: number) => void;

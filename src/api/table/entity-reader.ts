@@ -94,7 +94,7 @@ function readValue(value: Json, numberText: string, annotation: Json | undefined
 /** The source text of each unquoted member of a valid JSON object: parsing loses `.0` and rounds Int64. */
 function numberTexts(body: Buffer): Map<Json, string> {
   const texts = new Map<Json, string>();
-  for (const member = new MemberCursor(body); member.next(); ) {
+  for (const member = new MemberCursor(body); member.next();) {
     const { valueFrom, to } = member;
     if (body[valueFrom] !== QUOTE) texts.set(member.name(), body.toString('latin1', valueFrom, to));
   }

@@ -200,7 +200,7 @@ async function* batchesOf(scratch: ScratchItems, container: ContainerRecord) {
 
 /** Returns a warning if a region still lacks items. */
 async function awaitRegions(runtime: Runtime, call: CallServer, rids: readonly string[]): Promise<string[]> {
-  for (const endMs = runtime.monotonicMs() + REGIONS_MS; ; ) {
+  for (const endMs = runtime.monotonicMs() + REGIONS_MS; ;) {
     const late = await call('awaitRegions', rids);
     if (late.length === 0) return [];
     if (runtime.monotonicMs() >= endMs) return [`${late.join(', ')} will get the remaining items later`];

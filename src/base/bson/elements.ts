@@ -81,7 +81,7 @@ export class BsonCursor {
 
 /** Of a document or an array. @throws BsonError */
 export function* fieldsOf(document: Uint8Array): Generator<BsonField> {
-  for (const cursor = new BsonCursor(document, 4); cursor.peek() !== 0; ) yield cursor.field();
+  for (const cursor = new BsonCursor(document, 4); cursor.peek() !== 0;) yield cursor.field();
 }
 
 /** The inverse of `fieldsOf`. */

@@ -26,7 +26,7 @@ export function numberArrayIn(text: Buffer, from: number): number[] | undefined 
   const words = new DataView(text.buffer, text.byteOffset, text.length);
   const lastWord = text.length - 4;
   const numbers: number[] = [];
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     let byte = text[++at] as number;
     if (byte === SPACE) byte = text[++at] as number;
     // Signs are random, so a branch on them would be mispredicted half of the time.

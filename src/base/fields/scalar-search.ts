@@ -60,7 +60,7 @@ function* nestedSteps(text: Buffer, from: number): Steps<number> {
 /** Advances by one piece, or until the depth is 0 again. */
 function passPiece(text: Buffer, place: { at: number; depth: number }): void {
   let { at, depth } = place;
-  for (const limit = Math.min(text.length, at + PIECE); at < limit; ) {
+  for (const limit = Math.min(text.length, at + PIECE); at < limit;) {
     const byte = text[at] as number;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
     const brace = byte | BRACE_BIT;

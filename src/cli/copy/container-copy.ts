@@ -135,7 +135,7 @@ export class ContainerCopy {
     let { etag } = position;
     let written = Promise.resolve();
     try {
-      for (const startMs = performance.now(); performance.now() - startMs < TURN_MS; ) {
+      for (const startMs = performance.now(); performance.now() - startMs < TURN_MS;) {
         const page = await this.#readPage(position, range, etag);
         if (page.status === 410) return 'gone';
         const next = page.headers.etag ?? etag;

@@ -64,7 +64,7 @@ export class DeleteFeed {
 
   async #read(position: Position, range: KeyRange): Promise<Outcome> {
     const { source, link, stateFile, note, gap } = this.#parts;
-    for (const startMs = performance.now(); performance.now() - startMs < TURN_MS; ) {
+    for (const startMs = performance.now(); performance.now() - startMs < TURN_MS;) {
       const headers = { ...MODE, ...pageHeaders(position, range, position.etag ?? '*') };
       const page = await source.send({ method: 'GET', path: `${link}/docs`, headers });
       if (page.status === 410) return 'gone';

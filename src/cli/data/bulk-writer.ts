@@ -160,7 +160,7 @@ export class BulkWriter<T extends Write> {
     let countMax = this.#batchSize;
     let failures = 0;
     let sinceMs = 0;
-    for (let left = batch; left.length > 0; ) {
+    for (let left = batch; left.length > 0;) {
       const known = this.#currentRanges();
       const ranges = await known;
       const range = this.#rangeOf(left[0] as T, ranges);

@@ -23,7 +23,7 @@ export async function* itemPages(
 
 /** Asks for each page while the caller works on the one before. */
 export async function* readingAhead<T>(pages: AsyncGenerator<T>): AsyncGenerator<T> {
-  for (let page = await pages.next(); !page.done; ) {
+  for (let page = await pages.next(); !page.done;) {
     const next = pages.next();
     // Avoids an unhandled rejection. The failure surfaces when `next` is awaited.
     next.catch(() => undefined);

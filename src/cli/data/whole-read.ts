@@ -58,7 +58,7 @@ export class WholeRead {
     // A view has no order of its own, so even a plain write may have shifted its pages.
     if (this.#name.isView && this.#snapshot === undefined)
       return this.#noteGap(`is a view, and was not read from one snapshot; ${ADVICE.several}`);
-    for (let isAll = this.#snapshot !== undefined; !isAll && this.#position !== undefined; ) {
+    for (let isAll = this.#snapshot !== undefined; !isAll && this.#position !== undefined;) {
       const response = await this.#send('transactions', { position: this.#position });
       // The log has been trimmed past the position, so any transaction may have committed.
       const page =

@@ -22,7 +22,7 @@ export function oneLine(json: string): string {
   if (!json.includes('\n') && !json.includes('\r')) return json;
   // Millions of escapes in a string would overflow the stack of a regular expression.
   let line = '';
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const quote = json.indexOf('"', from);
     line += json.slice(from, quote < 0 ? undefined : quote).replace(/\s+/g, '');
     from = quote < 0 ? quote : endOfDecodedString(json, quote);

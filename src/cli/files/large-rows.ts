@@ -41,7 +41,7 @@ export function* fittingRows(
 /** A lower bound of the row's size in its API. A string may spell a shorter value, such as a time. */
 function leastBytes(item: Json, api: OtherApi): number {
   let bytes = 0;
-  for (const open = [item]; open.length > 0 && bytes <= ROW_BYTES_MAX; ) {
+  for (const open = [item]; open.length > 0 && bytes <= ROW_BYTES_MAX;) {
     const value = open.pop();
     if (typeof value === 'string') bytes += value.length / (api === 'mongo' ? 1.5 : 4);
     if (!isNested(value)) continue;

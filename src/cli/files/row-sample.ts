@@ -11,7 +11,7 @@ export function sampled(rows: Iterable<ItemRow | BadRow>): [JsonObject[], Iterab
   const first: (ItemRow | BadRow)[] = [];
   let failure: CommandError | undefined;
   try {
-    for (let characters = 0; first.length < SAMPLE.rows && characters < SAMPLE.characters; ) {
+    for (let characters = 0; first.length < SAMPLE.rows && characters < SAMPLE.characters;) {
       const { done, value } = rest.next();
       if (done) break;
       first.push(value);

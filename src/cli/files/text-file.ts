@@ -159,12 +159,11 @@ export class TextFile {
     if (!this.encoding.startsWith('utf-16') && UTF16.start.test(start))
       throw new TypeError('NUL', { cause: UTF16 });
     let tail = '';
-    for (let from = 0; from < this.size; ) {
+    for (let from = 0; from < this.size;) {
       const bytes = this.#file.read(from, Math.max(1, Math.min(CHUNK_BYTES, singlyFrom - from)));
       if (bytes.length === 0) throw new CommandError(`${this.path} has shrunk while it was read`);
       from += bytes.length;
       this.position = from;
-      // Without `stream`, Node.js 20.20 also misreads the euro sign of Windows-1252.
       const text = decoder.decode(bytes, { stream: true });
       const joined = tail + text;
       if (joined.includes('\0') && UTF16.line.test(joined)) throw new TypeError('NUL', { cause: UTF16 });
@@ -216,7 +215,7 @@ export function textOf(path: string, bytes: Uint8Array): string {
 function piecesOf(chunk: string): string[] {
   if (chunk.includes('\r')) return chunk.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? [];
   const pieces: string[] = [];
-  for (let from = 0; from < chunk.length; ) {
+  for (let from = 0; from < chunk.length;) {
     const end = chunk.indexOf('\n', from) + 1 || chunk.length;
     pieces.push(chunk.slice(from, end));
     from = end;

@@ -1,5 +1,5 @@
 /** Streams chosen elements out of an XML document. The parser resolves no external or declared entity. */
-import sax from 'sax';
+import sax, { type Tag } from 'sax';
 import { CommandError } from '../terminal.ts';
 
 export interface XmlElement {
@@ -29,7 +29,7 @@ export function* xmlElements(
   };
   parser.onopentag = (tag) => {
     const name = tag.name.slice(tag.name.indexOf(':') + 1);
-    const { attributes } = tag as sax.Tag;
+    const { attributes } = tag as Tag;
     if (open.length > 0 || names.includes(name))
       open.push({ name, attributes, line: parser.line + 1, children: [], text: '' });
   };

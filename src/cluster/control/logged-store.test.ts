@@ -31,7 +31,7 @@ test.each([
   const open = () => new LoggedAudit(log, { pageBytes: 20, pagesMax });
   for (let n = 1; n <= 13; n++) await open().append({ n });
   const found = [];
-  for (let before = Number.POSITIVE_INFINITY; before !== undefined; ) {
+  for (let before = Number.POSITIVE_INFINITY; before !== undefined;) {
     const page = await open().page(before);
     found.push(...page.value.map(({ n }) => n));
     before = page.before;

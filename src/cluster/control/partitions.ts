@@ -23,6 +23,6 @@ export async function* entriesOf(
   partition: PartitionNumber,
   fromLsn: Lsn = 1,
 ): AsyncIterable<readonly [Lsn, Buffer]> {
-  for (let lsn = Math.max(fromLsn, log.head(partition)); lsn <= log.tail(partition); )
+  for (let lsn = Math.max(fromLsn, log.head(partition)); lsn <= log.tail(partition);)
     for (const entry of await log.read(partition, lsn, READ_BYTES)) yield [lsn++, Buffer.from(entry)];
 }

@@ -185,7 +185,7 @@ export class RegionNodes {
     const { runtime, logger, region, onRestart } = this.#options;
     const name = `the worker of shard ${shard}`;
     let restartedAtMs = Number.NEGATIVE_INFINITY;
-    for (let child = first; ; ) {
+    for (let child = first; ;) {
       await child.exited;
       await waitUntil(runtime, () => !this.#isPaused || this.#isEnding, { pollMs: RETRY_MS });
       if (this.#isEnding) return;

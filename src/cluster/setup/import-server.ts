@@ -158,7 +158,7 @@ async function copyDocuments(from: Documents, to: Documents): Promise<void> {
 /** Oldest first. */
 async function auditEntries(store: ServiceStore): Promise<JsonObject[]> {
   const pages: JsonObject[][] = [];
-  for (let before: unknown = Number.POSITIVE_INFINITY; typeof before === 'number'; ) {
+  for (let before: unknown = Number.POSITIVE_INFINITY; typeof before === 'number';) {
     const page = await store.auditPage(before);
     pages.push(page.value as JsonObject[]);
     before = page.before;

@@ -18,7 +18,6 @@ import {
   createNodeDisk,
   createTlsNetwork,
   guardMemory,
-  keepHeapFloor,
   type MutualTls,
   unproxied,
   waitUntil,
@@ -67,7 +66,6 @@ const READY_POLL_MS = 50;
 
 /** Resolves once the node listens. After a rejection the process must exit. */
 export async function startNode(given: NodeFlags, writeLog: (line: string) => void): Promise<RunningNode> {
-  keepHeapFloor();
   const context = await readContext(given, writeLog);
   const { runtime, disk, cluster, flags, region, owner: address } = context;
   // The caps of a region apply to each shard that the node leads.

@@ -37,7 +37,7 @@ export class IndexUse {
 
   #termsByName(counter: TermCounter, text: Buffer | undefined): Map<string, readonly number[]> {
     const terms = new Map<string, readonly number[]>();
-    for (const member = text && new MemberCursor(text); member?.next() && terms.size < MEMBERS_MAX; ) {
+    for (const member = text && new MemberCursor(text); member?.next() && terms.size < MEMBERS_MAX;) {
       const name = member.name();
       if (!this.#needed.has(name)) terms.set(name, counter.termsOfMember(member));
     }

@@ -51,7 +51,7 @@ function shown({ rows }: ChangeResult): string[] {
 /** Reads the feed to its end. Returns the changes and the last etag. */
 async function follow(region: EngineRegion, start: ChangeStart | string, more: Partial<ChangeRequest> = {}) {
   const found: string[] = [];
-  for (let next = start; ; ) {
+  for (let next = start; ;) {
     const answer = await changes(region, next, more);
     found.push(...shown(answer));
     next = answer.etag;
@@ -311,7 +311,7 @@ describe('all versions and deletes', () => {
 
   async function all(region: EngineRegion, etag: string, itemCountMax = 100) {
     const found: string[] = [];
-    for (let next = etag; ; ) {
+    for (let next = etag; ;) {
       const answer = await changes(region, next, { ...ALL, itemCountMax });
       found.push(...told(answer));
       next = answer.etag;

@@ -20,7 +20,7 @@ export async function firstWrites(partition: PartitionReader, lsn: Lsn): Promise
   const unmet = new Set(counts.keys());
   const certain = without(end.vector, end.lsn - lsn);
   if (unmet.size <= 1) return certain;
-  for (let next = lsn + 1; next <= end.lsn && unmet.size > 0; ) {
+  for (let next = lsn + 1; next <= end.lsn && unmet.size > 0;) {
     const entries = await readRetained(partition, next, READ_BYTES);
     if (entries.length === 0) return certain;
     for (const bytes of entries.slice(0, end.lsn - next + 1)) {

@@ -31,7 +31,7 @@ export async function pollChanges(
   const { runtime, directory, host, containers, operationTimeoutMs } = options;
   const endMs =
     (request.requestedAtMs ?? runtime.monotonicMs()) + Math.min(waitMs, operationTimeoutMs * WAIT_SHARE);
-  for (let { start } = request; ; ) {
+  for (let { start } = request; ;) {
     const { record } = containers.owner(request.path, request.withDetails);
     const watched = numbersOf(record);
     const isSpanning = shardsOf(record).some((shard) => shard !== (directory.state.shard ?? 0));

@@ -37,7 +37,7 @@ function idsOf(answer: FeedResult): string[] {
 /** All pages from here on. */
 async function pages(ask: (continuation?: string) => Promise<FeedResult>): Promise<FeedResult[]> {
   const found: FeedResult[] = [];
-  for (let continuation: string | undefined; ; ) {
+  for (let continuation: string | undefined; ;) {
     const page = await ask(continuation);
     found.push(page);
     continuation = page.continuation;

@@ -87,7 +87,7 @@ class BulkRun {
     const { items, containers } = this.#options;
     const { handle, record, partition, key } = this.#place;
     const turn = items.yieldingWrites.begin(this.#request.requestedAtMs);
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       await turn();
       if (this.#results.length > 0) await items.openForWrite(handle, record, key, this.#request);
       if (partition.applied.isUnfinished) await partition.applied.unfinished;

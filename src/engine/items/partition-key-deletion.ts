@@ -163,7 +163,7 @@ async function* keysOf(
   try {
     const cursor = source.scanNumbers({ epkRange });
     try {
-      for (let isAll = false; !isAll; ) {
+      for (let isAll = false; !isAll;) {
         const numbers = await cursor.next(CHUNK);
         const keys: ItemKey[] = [];
         for (const item of await source.load(numbers)) {

@@ -113,7 +113,7 @@ export class YieldingWrites {
   ): Promise<T> {
     const hurryMs = requestedAtMs + this.#timeoutMs / 2;
     const budget = new WorkBudget(this.#turns);
-    for (let yieldMs = 0; ; ) {
+    for (let yieldMs = 0; ;) {
       const step = steps.next();
       if (step.done) return step.value;
       if (this.#runtime.monotonicMs() < yieldMs) continue;

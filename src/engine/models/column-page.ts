@@ -119,7 +119,7 @@ export function* mapScanPage<T>(
     memo.set(row, result);
     return result;
   };
-  for (let row = 0; row < isOpaque.length; ) {
+  for (let row = 0; row < isOpaque.length;) {
     const batch: T[] = [];
     const end = Math.min(isOpaque.length, row + BATCH_ROWS);
     for (let conversions = 0; row < end && conversions < BATCH_CONVERSIONS; row++) {

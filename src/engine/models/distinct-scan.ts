@@ -24,7 +24,7 @@ export async function scanDistinct(
   let taken: Buffer | undefined;
   let repeats = 0;
   try {
-    for (let isLast = false; !isLast && page.room > 0 && repeats < REPEATS_MAX; ) {
+    for (let isLast = false; !isLast && page.room > 0 && repeats < REPEATS_MAX;) {
       const postings = await cursor.next(POSTINGS_BATCH_SIZE);
       await page.meter.read(postings.length);
       isLast = postings.length < POSTINGS_BATCH_SIZE;

@@ -132,7 +132,7 @@ export class OrderedScan {
     if (isEmptyRange(scan.range)) return;
     const cursor = this.#scope.source.scanIndex(scan);
     try {
-      for (let isLast = false; !isLast; ) {
+      for (let isLast = false; !isLast;) {
         const postings = await cursor.next(POSTINGS_BATCH_SIZE);
         await this.#page.meter.read(postings.length);
         isLast = postings.length < POSTINGS_BATCH_SIZE;

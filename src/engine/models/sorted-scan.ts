@@ -134,7 +134,7 @@ export class SortedScan {
     const index = this.#indexOf(name);
     if (index === undefined || !source.indexer.coverage([name, SORT_KEYS]).indexed) return null;
     const traits = index.definition.parts.map(() => 0);
-    for (let from: string = SECTIONS.traits; ; ) {
+    for (let from: string = SECTIONS.traits; ;) {
       const cursor = source.scanIndex(scopeOfRange(index.id, [from, SECTIONS.irregular]));
       const [posting] = await cursor.next(1);
       await cursor.close();
@@ -211,7 +211,7 @@ export class SortedScan {
     // Lanes that are not merged may be thousands, so they are taken from the end of the list.
     if (!this.#request.isMerged) open.reverse();
     // Items may be large, so the first loads are few.
-    for (let batchSize = 32; open.length > 0 && page.room > found.length; ) {
+    for (let batchSize = 32; open.length > 0 && page.room > found.length;) {
       const lane = this.#request.isMerged ? leastOf(open) : (open.at(-1) as Lane);
       const { walk } = lane;
       if (walk.head !== undefined) this.#take(lane, walk.head, found);

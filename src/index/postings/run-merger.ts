@@ -87,7 +87,7 @@ export class RunMerger {
 
   /** Merges about this many postings; fewer if it lacks a block, or is done. */
   work(postings: number): void {
-    for (let done = 0; done < postings && this.#lacking.length === 0; ) {
+    for (let done = 0; done < postings && this.#lacking.length === 0;) {
       const head = this.#front[0];
       if (head === undefined) break;
       const weight = 1 + Math.floor(head.entry.term.length / BYTES_LIKE_AN_ENTRY);

@@ -175,7 +175,7 @@ export function compareSigned(a: SignedNumber, b: SignedNumber): number {
  */
 export function sumEqual(sorted: SignedNumber[]): SignedNumber[] {
   let length = 0;
-  for (let i = 0; i < sorted.length; ) {
+  for (let i = 0; i < sorted.length;) {
     const number = numberIn(sorted[i] as number);
     let sum = 0;
     for (; i < sorted.length && numberIn(sorted[i] as number) === number; i++) {

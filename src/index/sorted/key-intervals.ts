@@ -29,7 +29,7 @@ export function unionOf(intervals: KeyIntervals): KeyIntervals {
 
 export function intersectionOf(left: KeyIntervals, right: KeyIntervals): KeyIntervals {
   const common: KeyInterval[] = [];
-  for (let l = 0, r = 0; l < left.length && r < right.length; ) {
+  for (let l = 0, r = 0; l < left.length && r < right.length;) {
     const [a, b] = [left[l] as KeyInterval, right[r] as KeyInterval];
     const [from, to] = [a[0] > b[0] ? a[0] : b[0], a[1] < b[1] ? a[1] : b[1]];
     if (from < to) common.push([from, to]);
@@ -49,7 +49,7 @@ export function complementOf(intervals: KeyIntervals): KeyIntervals {
 /** The index of the first interval that ends after `key`. */
 export function placeOfKey(intervals: KeyIntervals, key: string): number {
   let low = 0;
-  for (let high = intervals.length; low < high; ) {
+  for (let high = intervals.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((intervals[middle] as KeyInterval)[1] <= key) low = middle + 1;
     else high = middle;

@@ -14,7 +14,7 @@ export function textWithStrays(bytes: Buffer): string {
   if (isUtf8(bytes)) return bytes.toString();
   const pieces: string[] = [];
   let start = 0;
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const byte = bytes[at] as number;
     const length = byte < 0xc0 ? 1 : Math.clz32(~byte << 24);
     if (byte < 0x80 || (length > 1 && isUtf8(bytes.subarray(at, at + length)))) at += length;

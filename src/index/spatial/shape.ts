@@ -88,8 +88,7 @@ export class Boundary {
 }
 
 export type ParsedShape =
-  | { readonly kind: 'shape'; readonly shape: Shape }
-  | { readonly kind: 'invalid'; readonly reason: string };
+  { readonly kind: 'shape'; readonly shape: Shape } | { readonly kind: 'invalid'; readonly reason: string };
 
 /** More than the service accepts. The cost of validation grows with the positions. */
 const POSITIONS_MAX = 4_096;

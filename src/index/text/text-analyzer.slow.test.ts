@@ -117,7 +117,7 @@ test('a long phrase is searched for in steps', () => {
   const text = Array.from({ length: 4_000 }, () => 'ship');
   const steps = containsPhraseSteps(text, [...text.slice(0, 2_000), 'sail']);
   let pieces = 0;
-  for (; steps.next().done !== true; ) pieces++;
+  for (; steps.next().done !== true;) pieces++;
   expect(pieces).toBeGreaterThan(10);
   expect(containsPhrase(text, text.slice(0, 2_000))).toBe(true);
 });

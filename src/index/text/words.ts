@@ -42,7 +42,7 @@ const HIGH_SURROGATE = /[\ud800-\udbff]$/;
  */
 export function* wordsByPieces(text: string, length = PIECE): Generator<readonly string[], void, undefined> {
   let open = '';
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const end = endOfPiece(text, from, length);
     const piece = open + lowerCase(text.slice(from, end));
     const words: string[] = piece.match(ASCII_ONLY.test(piece) ? ASCII_WORD : WORD) ?? [];

@@ -39,7 +39,7 @@ async function walkLevel(
   const best = new FlatQueue<Slot>();
   const bound = () => (best.length < width ? Number.POSITIVE_INFINITY : -(best.peekValue() as number));
   const met = new Set<Slot>();
-  for (let links: readonly Slot[] = [start]; ; ) {
+  for (let links: readonly Slot[] = [start]; ;) {
     // A link may lead to a vector that was removed before the graph was saved.
     const slots = links.filter((slot) => !met.has(slot) && (numbers[slot] ?? -1) >= 0);
     const distances = await measure(slots.map((slot) => numbers[slot] as number));

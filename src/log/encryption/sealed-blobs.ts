@@ -94,7 +94,7 @@ export class SealedBlobs implements BlobStore {
     const content = kept === undefined ? bytes : Buffer.concat([kept, bytes]);
     const records: Buffer[] = [];
     let { position } = from;
-    for (let done = 0; done < content.length; ) {
+    for (let done = 0; done < content.length;) {
       const padding = roomAt(position) > 0 ? 0 : PAGE_BYTES - (position % PAGE_BYTES);
       const boundary = { offset: from.offset + done, position: position + padding };
       const part = content.subarray(done, done + roomAt(boundary.position));

@@ -16,7 +16,7 @@ function open() {
 }
 
 async function readWhole(reader, key) {
-  for (let offset = 0; offset < OBJECT.length; ) {
+  for (let offset = 0; offset < OBJECT.length;) {
     const bytes = await reader.read(key, OBJECT.length, offset, 530_000);
     expect(bytes.length > 0 && bytes.equals(OBJECT.subarray(offset, offset + bytes.length))).toBe(true);
     offset += bytes.length;

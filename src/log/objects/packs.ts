@@ -27,7 +27,7 @@ export function encodePack(batches: readonly Batch[]): Buffer {
 
 function decodePack(partition: PartitionNumber, bytes: Buffer): Batch[] {
   const batches: Batch[] = [];
-  for (let start = 0; start < bytes.length; ) {
+  for (let start = 0; start < bytes.length;) {
     const stop = start + HEADER_BYTES + bytes.readUInt32BE(start + 2 * LSN_BYTES);
     batches.push({
       partition,

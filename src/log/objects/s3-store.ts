@@ -136,7 +136,9 @@ export class S3Store implements ObjectStore {
   }
 
   async #sign(request: ByteRequest): Promise<ByteRequest> {
-    const hash = Buffer.from(await subtle.digest('SHA-256', request.body ?? Buffer.alloc(0))).toString('hex');
+    const hash = Buffer.from(
+      await subtle.digest('SHA-256', (request.body ?? Buffer.alloc(0)) as Uint8Array<ArrayBuffer>),
+    ).toString('hex');
     const { accessKeyId, secretAccessKey, sessionToken } = await this.#keys();
     const { headers } = await new AwsV4Signer({
       service: 's3',

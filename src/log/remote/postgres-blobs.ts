@@ -63,7 +63,7 @@ export function createPostgresBlobs(
     size: async (name) => (await query<{ size: number | null }>('size', name))[0]?.size ?? 0,
     async read(name, offset, length) {
       const parts: Buffer[] = [];
-      for (let done = 0; done < length; ) {
+      for (let done = 0; done < length;) {
         const [row] = await query<{ data: Buffer; isPointer: boolean }>(
           'read',
           name,

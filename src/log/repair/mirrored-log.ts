@@ -77,7 +77,7 @@ async function contentsOf(
 ): Promise<Contents> {
   const [head, tail] = [log.head(partition), log.tail(partition)];
   const entries = new Map<Lsn, Uint8Array>();
-  for (let lsn = head; lsn <= tail; ) {
+  for (let lsn = head; lsn <= tail;) {
     try {
       for (const entry of await log.read(partition, lsn, READ_BYTES)) entries.set(lsn++, entry);
     } catch (error) {

@@ -200,7 +200,7 @@ function framesIn(bytes: Buffer, { seed }: SegmentMark, offset: number, end: num
       : undefined;
   };
   // A header holds nothing but the extent of its group, so its loss alone is no hole.
-  for (let at = offset + GROUP_HEADER_BYTES; at < limit; ) {
+  for (let at = offset + GROUP_HEADER_BYTES; at < limit;) {
     const next = endOf(at);
     if (next !== undefined && isFrameSound(bytes, at, next, seed)) {
       group.frames.push(at);

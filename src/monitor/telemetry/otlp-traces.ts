@@ -1,17 +1,29 @@
 import { defaultTextMapGetter, ROOT_CONTEXT, SpanKind, SpanStatusCode } from '@opentelemetry/api';
 import { millisToHrTime, W3CTraceContextPropagator } from '@opentelemetry/core';
 import type { Resource } from '@opentelemetry/resources';
-import { BasicTracerProvider, BatchSpanProcessor, type SpanExporter } from '@opentelemetry/sdk-trace-base';
+import {
+  BatchSpanProcessor,
+  ParentBasedSampler,
+  type SpanExporter,
+  TraceIdRatioBasedSampler,
+  TracerProvider,
+} from '@opentelemetry/sdk-trace';
 import type { Runtime } from '../../runtime/index.ts';
-import type { Telemetry } from './telemetry.ts';
+import type { Telemetry, TelemetrySettings } from './telemetry.ts';
 
 /** One server span for each request. */
 export function openTraces(
   runtime: Runtime,
   resource: Resource,
   exporter: SpanExporter,
+  { sampling, spanBatches }: TelemetrySettings,
 ): Pick<Telemetry, 'trace' | 'close'> {
-  const provider = new BasicTracerProvider({ resource, spanProcessors: [new BatchSpanProcessor(exporter)] });
+  const root = new TraceIdRatioBasedSampler(sampling.ratio);
+  const provider = new TracerProvider({
+    resource,
+    sampler: sampling.followsParent ? new ParentBasedSampler({ root }) : root,
+    spanProcessors: [new BatchSpanProcessor({ exporter, ...spanBatches })],
+  });
   const tracer = provider.getTracer('orrery');
   const propagator = new W3CTraceContextPropagator();
   return {

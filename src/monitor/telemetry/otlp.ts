@@ -1,4 +1,4 @@
-/** Exports over OTLP with OpenTelemetry's SDK, which reads endpoints, headers and samplers from OTEL_*. */
+/** Exports over OTLP with OpenTelemetry's SDK, which reads endpoints and headers from OTEL_*. */
 
 import { DiagLogLevel, diag } from '@opentelemetry/api';
 import { setGlobalErrorHandler } from '@opentelemetry/core';
@@ -13,7 +13,7 @@ import {
   resourceFromAttributes,
 } from '@opentelemetry/resources';
 import type { PushMetricExporter } from '@opentelemetry/sdk-metrics';
-import type { SpanExporter } from '@opentelemetry/sdk-trace-base';
+import type { SpanExporter } from '@opentelemetry/sdk-trace';
 import type { Logger } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { openMetrics } from './otlp-metrics.ts';
@@ -34,7 +34,8 @@ export async function openOtlp(
   const given = detectResources({ detectors: [envDetector] });
   const resource = defaultResource().merge(resourceFromAttributes(own)).merge(given);
   const traces =
-    settings.traces && openTraces(runtime, resource, new (await exportersOf(settings.traces)).Traces());
+    settings.traces &&
+    openTraces(runtime, resource, new (await exportersOf(settings.traces)).Traces(), settings);
   const metrics =
     settings.metrics &&
     openMetrics(runtime, resource, new (await exportersOf(settings.metrics)).Metrics(), settings);

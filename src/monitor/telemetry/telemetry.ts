@@ -11,6 +11,14 @@ export interface TelemetrySettings {
   readonly metricTimeoutMs: number;
   /** Counters and histograms are exported as increases. */
   readonly isDelta?: boolean;
+  /** The share of requests that are traced. With `followsParent`, a request's `traceparent` decides first. */
+  readonly sampling: { readonly ratio: number; readonly followsParent: boolean };
+  readonly spanBatches: {
+    readonly scheduledDelayMillis: number;
+    readonly exportTimeoutMillis: number;
+    readonly maxQueueSize: number;
+    readonly maxExportBatchSize: number;
+  };
 }
 
 export type Labels = Readonly<Record<string, string | number>>;

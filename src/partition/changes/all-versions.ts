@@ -312,7 +312,7 @@ async function findEnded(
     lsn = Math.min(lsn, Math.max(partition.history.base.lsn, partition.coveredLsn(doubt.context)));
     if (await wasEndedInBase(partition, doubt)) ended.add(doubt);
   }
-  for (let left = told.total() - lsn; left > 0 && ended.size < doubts.length; ) {
+  for (let left = told.total() - lsn; left > 0 && ended.size < doubts.length;) {
     const entries = await readRetained(partition, lsn + 1, READ_BYTES);
     if (entries.length === 0) break;
     for (const bytes of entries) {

@@ -41,7 +41,7 @@ export async function findCrossed(
       lsn = Math.min(lsn, Math.max(base.lsn, partition.coveredLsn(update.context)));
     }
   }
-  for (let left = told.total() - lsn; left > 0 && open.size > 0; ) {
+  for (let left = told.total() - lsn; left > 0 && open.size > 0;) {
     const entries = await readRetained(partition, lsn + 1, READ_BYTES);
     if (entries.length === 0) return [...updates];
     for (const bytes of entries) {

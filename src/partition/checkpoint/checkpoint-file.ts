@@ -84,7 +84,7 @@ export async function writeCheckpointFile(
 }
 
 function* recordsIn(chunk: Buffer, partition: PartitionNumber): Generator<StoreRecord> {
-  for (const reader = new ByteReader(chunk); reader.remaining > 0; ) {
+  for (const reader = new ByteReader(chunk); reader.remaining > 0;) {
     const suffix = reader.bytes();
     const key = Buffer.allocUnsafe(PREFIX_BYTES + suffix.length);
     key.writeUInt32BE(partition, 0);
@@ -164,7 +164,7 @@ export class Checkpoint implements CheckpointManifest {
       return { share: readBytes / this.#indexOffset, bytes: await this.#unpack(value) };
     };
     // One chunk is read and decompressed while the caller works on the one before.
-    for (let chunk = await read(); chunk !== undefined; ) {
+    for (let chunk = await read(); chunk !== undefined;) {
       const reading = read();
       reading.catch(() => undefined);
       yield { records: recordsIn(chunk.bytes, partition), share: chunk.share };

@@ -56,7 +56,7 @@ export async function* gatherChunks(
   ranges: readonly KeyRange[],
   order: Omit<JobOrder, 'bytes' | 'disk'>,
 ): AsyncGenerator<PackedChunk> {
-  for (let left = ranges; left.length > 0; ) {
+  for (let left = ranges; left.length > 0;) {
     const { chunks, next } = await runScanJob(GATHER_JOB, snapshot, left, order);
     for (const chunk of chunks) {
       await order.turn();

@@ -74,7 +74,7 @@ async function appendCarry(seed: Checkpoint, log: PartitionLog, blobs: BlobStore
   try {
     for await (const block of readBlocks(blobs, name, await blobs.size(name))) {
       const entries: Uint8Array[] = [];
-      for (const reader = new ByteReader(block); reader.remaining > 0; ) entries.push(reader.bytes());
+      for (const reader = new ByteReader(block); reader.remaining > 0;) entries.push(reader.bytes());
       if (log.tail() === lsn) await log.append(lsn, entries);
       lsn += entries.length;
       assert(log.tail() >= lsn, 'a block of carried entries is appended atomically');

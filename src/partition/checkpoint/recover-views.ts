@@ -25,7 +25,8 @@ export async function recoverViews(history: PartitionHistory, target: LoadTarget
   const { log, catalog } = history;
   const stored = storedLsn(target.store, target.number);
   // An empty partition loads its seed before its log begins there.
-  const isSeeded = log.tail() === 0 && catalog?.of(target.number, 'seed').some((one) => one.position.lsn === stored);
+  const isSeeded =
+    log.tail() === 0 && catalog?.of(target.number, 'seed').some((one) => one.position.lsn === stored);
   // The store takes only durable entries, so the log has lost some, and the store may be their last copy.
   if (stored > log.tail() && !isSeeded) {
     throw new LogDamagedError(

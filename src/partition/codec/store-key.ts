@@ -28,24 +28,7 @@ import type { Lsn, PartitionNumber } from '../../log/index.ts';
  * Numbers and LSNs take 8 bytes, runs and places 4. All are big-endian, so that keys sort numerically.
  */
 export type KeyKind =
-  | 'a'
-  | 'm'
-  | 'c'
-  | 'h'
-  | 'o'
-  | 'd'
-  | 'e'
-  | 'k'
-  | 'u'
-  | 'q'
-  | 'r'
-  | 's'
-  | 'f'
-  | 'x'
-  | 'v'
-  | 'g'
-  | 'w'
-  | 'z';
+  'a' | 'm' | 'c' | 'h' | 'o' | 'd' | 'e' | 'k' | 'u' | 'q' | 'r' | 's' | 'f' | 'x' | 'v' | 'g' | 'w' | 'z';
 
 /**
  * The formats added: 3, packed postings; 4, patches and time to live; 5, unique keys and other pending edits;

@@ -256,7 +256,7 @@ export class GarbageCollector {
     isDueNow: (key: ItemKey) => boolean,
   ): Promise<void> {
     let size = EXPIRIES_IN_ENTRY;
-    for (let place = 0; place < keys.length; ) {
+    for (let place = 0; place < keys.length;) {
       await this.#options.backpressure();
       if (partition.applied.isUnfinished) await partition.applied.unfinished;
       if (partition.isEnded) return;

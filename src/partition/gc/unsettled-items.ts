@@ -126,7 +126,7 @@ export async function* storedLeftovers(
   store: Store,
   partition: PartitionNumber,
 ): AsyncGenerator<StoredLeftovers> {
-  for (let after: ItemKey | undefined; ; ) {
+  for (let after: ItemKey | undefined; ;) {
     const found = await readLeftovers(store, partition, after);
     yield found;
     if (found.length < CHUNK) return;

@@ -22,7 +22,7 @@ export function lsnIn(stored: Buffer | undefined): Lsn {
 /** The numbers of the partitions that have readable records in the store, in ascending order. */
 export async function storedPartitions(store: Store): Promise<PartitionNumber[]> {
   const numbers: PartitionNumber[] = [];
-  for (let from = partitionBounds(0).from; ; ) {
+  for (let from = partitionBounds(0).from; ;) {
     const snapshot = store.snapshot();
     const cursor = snapshot.scan({ from, to: END });
     try {

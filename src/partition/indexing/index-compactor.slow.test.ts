@@ -158,7 +158,7 @@ describe('the runs of an index', () => {
     const busy = { ...runtime, slices };
     let isOver = false;
     const anotherRegion = (async () => {
-      for (const turn = new CooperativeScheduler(busy).beginInBackground(); !isOver; ) await turn();
+      for (const turn = new CooperativeScheduler(busy).beginInBackground(); !isOver;) await turn();
     })();
     const { host, partition } = await PartitionNode.open({ number: NUMBER, host: { runtime: busy } });
     const body = Buffer.from(JSON.stringify({ v: [...Array(500).keys()] }));

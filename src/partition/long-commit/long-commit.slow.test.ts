@@ -85,7 +85,7 @@ const COMMITS = {
 };
 
 async function applying({ applied }, durable) {
-  for (const { lsn } = applied; applied.lsn === lsn; ) await undefined;
+  for (const { lsn } = applied; applied.lsn === lsn;) await undefined;
   return { durable };
 }
 

@@ -65,7 +65,7 @@ test('a query does not see writes made while its source opens', async () => {
   hurries = true;
   const opening = host.openSource(partition);
   const written: Promise<unknown>[] = [];
-  for (let isOpen = false; !isOpen; ) {
+  for (let isOpen = false; !isOpen;) {
     written.push(rewrite(partition, `i${5_999 - written.length}`));
     const turn = new Promise((resolve) => setImmediate(resolve)).then(() => false);
     isOpen = await Promise.race([opening.then(() => true), turn]);

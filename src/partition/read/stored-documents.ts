@@ -22,7 +22,7 @@ export async function* storedDocuments(
   partition: PartitionNumber,
 ): AsyncGenerator<StoredDocument> {
   const end = kindEnd(partition, 'd');
-  for (let from: Uint8Array = boundKey(partition, 'd'); compareBytes(from, end) < 0; ) {
+  for (let from: Uint8Array = boundKey(partition, 'd'); compareBytes(from, end) < 0;) {
     const known = store.files?.damage() ?? [];
     const [next] = known
       .filter((damage) => overlaps(damage, { from, to: end }))

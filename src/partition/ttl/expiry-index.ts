@@ -46,7 +46,7 @@ export async function buildExpiryIndex({ partition, store, batchEnd }: ExpiryBui
   expiry.isIndexed = true;
   // A flush that began before `isIndexed` was set may have left its items out.
   await batchEnd();
-  for (let after = 0; !partition.isEnded; ) {
+  for (let after = 0; !partition.isEnded;) {
     const found = await readDocuments(store, number, after);
     const batch = store.batch();
     for (const { key, put } of found) {

@@ -177,7 +177,7 @@ export async function* dueNumbers(
       expiryBound(partition, isOwn, Math.max(0, ms + 1 - (isOwn ? 0 : defaultTtl * 1000)));
     const cursor = snapshot.scan({ from: boundOf(afterMs), to: boundOf(nowMs) });
     try {
-      for (let isOver = false; !isOver; ) {
+      for (let isOver = false; !isOver;) {
         const pairs = await cursor.next(CHUNK);
         yield pairs.map(([key]) => trailingNumber(key));
         isOver = pairs.length < CHUNK;

@@ -80,7 +80,7 @@ export class OpenRepeats {
 
   /** Applies a `closingRecord`. */
   close({ result }: RetryRecord): void {
-    for (const reader = new ByteReader(result); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(result); reader.remaining > 0;) {
       const repeat = this.#byName.get(reader.string());
       if (repeat !== undefined) this.delete(repeat);
     }

@@ -18,7 +18,7 @@ afterEach(() => log.close());
 
 async function readAll(partition: PartitionLog, from = 1): Promise<string> {
   let text = '';
-  for (let lsn = from; lsn <= partition.tail(); ) {
+  for (let lsn = from; lsn <= partition.tail();) {
     const entries = await partition.read(lsn, 1 << 20);
     expect(entries.length).toBeGreaterThan(0);
     text += entries.map(String).join('');

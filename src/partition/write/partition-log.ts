@@ -127,7 +127,7 @@ export class PartitionLog {
   /** The entries from `first` to `last`, in batches. @throws RangeError when some are trimmed or dropped. */
   async *scan(first: Lsn, last: Lsn): AsyncGenerator<Uint8Array[]> {
     let meanBytes = 0;
-    for (let lsn = first; lsn <= last; ) {
+    for (let lsn = first; lsn <= last;) {
       const entries = await this.#readBatch(lsn, last - lsn + 1, meanBytes);
       meanBytes = entries.reduce((sum, { length }) => sum + length, 0) / entries.length;
       lsn += entries.length;

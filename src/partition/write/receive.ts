@@ -33,7 +33,7 @@ export async function receive(
   partition.demandOpen();
   let durable: Promise<unknown> | undefined;
   let basedOn: Lsn = 0;
-  for (let from = 0; from < entries.length; ) {
+  for (let from = 0; from < entries.length;) {
     if (from > 0) await turn();
     const some = pieceAt(entries, from);
     from += some.length;

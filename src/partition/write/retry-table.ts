@@ -314,7 +314,7 @@ export class RetryTable {
 
   #mayRepeatAny(bytes: Buffer): boolean {
     const reader = new ByteReader(bytes);
-    for (decodeHead(reader); reader.remaining > 0; )
+    for (decodeHead(reader); reader.remaining > 0;)
       if (this.#mayRepeat(decodeStatement(reader)[1])) return true;
     return false;
   }

@@ -150,7 +150,7 @@ async function replay(
 async function correctRaces(region: Region): Promise<void> {
   const partitions = [...region.partitions.numbers()].flatMap((one) => region.partitions.get(one) ?? []);
   const countEntries = () => partitions.reduce((sum, partition) => sum + partition.tail(), 0);
-  for (let known = -1; known < countEntries(); ) {
+  for (let known = -1; known < countEntries();) {
     known = countEntries();
     await region.collect();
   }

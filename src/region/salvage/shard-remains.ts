@@ -131,7 +131,7 @@ export class ShardRemains {
   ): AsyncGenerator<{ readonly lsn: Lsn; readonly entries: Uint8Array[] }> {
     let before = 0;
     for (const number of [...(lineage.ancestors ?? []), lineage.number]) {
-      for (let own = Math.max(1, first - before); own <= this.log.tail(number); ) {
+      for (let own = Math.max(1, first - before); own <= this.log.tail(number);) {
         // A batch also fails if one of its entries shares chunks with a lost one.
         const entries = (await this.#read(number, own, PIECE_BYTES)) ?? (await this.#read(number, own, 1));
         yield { lsn: before + own, entries: entries ?? [] };

@@ -105,7 +105,7 @@ export class IndexBuilders {
     this.#running.set(rid, running);
     if (running.isBusy) return;
     running.isBusy = true;
-    for (let hasMore = true; hasMore && this.#isOurs(rid); ) {
+    for (let hasMore = true; hasMore && this.#isOurs(rid);) {
       hasMore = (await unlessRefused(running.builder.step())) === true;
       await unlessRefused(this.#report(rid, running));
     }

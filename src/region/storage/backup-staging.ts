@@ -28,7 +28,7 @@ export async function stageCheckpoint(
 ): Promise<StagedBlocks | undefined> {
   const { blobs, catalog } = context;
   const blocks: Buffer[] = [];
-  for (let at = offset; at < Math.min(checkpoint.sizeBytes, offset + STAGED_BYTES); ) {
+  for (let at = offset; at < Math.min(checkpoint.sizeBytes, offset + STAGED_BYTES);) {
     try {
       const payload = await readBlock(blobs, checkpoint.name, at);
       blocks.push(encodeBlock(at, payload));
@@ -56,7 +56,7 @@ export async function stageEntries(
 ): Promise<StagedBlocks | undefined> {
   const blocks: Buffer[] = [];
   const entries = { count: 0, timeMin: Number.MAX_VALUE, timeMax: 0 };
-  for (let at = offset; at < offset + STAGED_BYTES && fromLsn + entries.count <= toLsn; ) {
+  for (let at = offset; at < offset + STAGED_BYTES && fromLsn + entries.count <= toLsn;) {
     const lsn = fromLsn + entries.count;
     const writer = new ByteWriter(4096);
     for (const entry of (await readEntries(context.log, partition, lsn, PIECE_BYTES)).slice(

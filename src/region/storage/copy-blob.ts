@@ -20,7 +20,7 @@ export async function copyBlob(copy: BlobCopy): Promise<boolean> {
   const { blobs, name, sizeBytes, read, onProgress, piecesMax = () => PIECES_IN_FLIGHT } = copy;
   const writer = new BlobWriter(blobs, name, (await verifyBlocks(blobs, name, sizeBytes)).intactBytes);
   const pieces: Promise<Buffer>[] = [];
-  for (let offset = writer.size; writer.size < sizeBytes; ) {
+  for (let offset = writer.size; writer.size < sizeBytes;) {
     for (; offset < sizeBytes && pieces.length < piecesMax(); offset += PIECE_BYTES) {
       const piece = read(offset);
       // Avoids an unhandled rejection: after one failure, the other pieces are never awaited.

@@ -30,8 +30,7 @@ export interface OfferRequest {
 }
 
 export type SeedRequest =
-  | OfferRequest
-  | { readonly kind: 'read'; readonly name: string; readonly offset: number };
+  OfferRequest | { readonly kind: 'read'; readonly name: string; readonly offset: number };
 
 export type Offer =
   | {

@@ -38,7 +38,7 @@ export class EarlierWrites {
     const others = [...partition.vector.entries()].filter(([origin]) => origin !== self);
     const before = new VersionVector(others);
     before.advance(self, n - 1);
-    for (let lsn = partition.coveredLsn(before) + 1; lsn <= partition.tail(); ) {
+    for (let lsn = partition.coveredLsn(before) + 1; lsn <= partition.tail();) {
       const entries = await partition.read(lsn, READ_BYTES);
       if (entries.length === 0) return;
       const found = entries.map(peekEntry).find(({ dot }) => dot.origin === self && dot.n >= n);

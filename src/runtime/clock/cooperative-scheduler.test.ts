@@ -37,7 +37,7 @@ class Loop {
   /** Runs until nothing waits. The first word is the work before the first turn; no work shows as a dot. */
   async run(requestsMs: number | ((turn: number) => number) = 0): Promise<string[]> {
     await settle();
-    for (const words: string[] = []; ; ) {
+    for (const words: string[] = []; ;) {
       words.push(this.#trace || '.');
       this.#trace = '';
       if (this.#due.length === 0) return words;

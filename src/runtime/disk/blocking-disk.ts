@@ -36,7 +36,7 @@ function fileOf(descriptor: number, onMoved: (bytes: number) => void): DiskFile 
     async write(position, chunks) {
       let at = position;
       for (const chunk of chunks) {
-        for (let written = 0; written < chunk.length; )
+        for (let written = 0; written < chunk.length;)
           written += fs.writeSync(descriptor, chunk, written, chunk.length - written, at + written);
         at += chunk.length;
       }

@@ -18,7 +18,7 @@ export function refuseHttp2(socket: Socket): void {
   let skipped = PREFACE.length;
   let head: Buffer = Buffer.alloc(0);
   const onData = (chunk: Buffer) => {
-    for (let rest = chunk; rest.length > 0; ) {
+    for (let rest = chunk; rest.length > 0;) {
       const taken = Math.min(rest.length, skipped > 0 ? skipped : HEAD_BYTES - head.length);
       if (skipped > 0) skipped -= taken;
       else head = Buffer.concat([head, rest.subarray(0, taken)]);

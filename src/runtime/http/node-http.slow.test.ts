@@ -264,7 +264,7 @@ test('a short answer that the kernel does not accept at once is not overwritten 
   const socket = connect({ port, host: '127.0.0.1' }).setNoDelay().pause();
   const sent: string[] = [];
   // One by one, until the server takes no more because nothing is read.
-  for (let isAsked = true; isAsked; ) {
+  for (let isAsked = true; isAsked;) {
     const asked = new Promise<boolean>((resolve) => {
       onAsked = () => resolve(true);
     });

@@ -1,3 +1,5 @@
+// @peculiar/x509 needs this polyfill before it loads.
+import 'reflect-metadata';
 import { createPrivateKey, KeyObject, randomBytes, webcrypto } from 'node:crypto';
 import * as x509 from '@peculiar/x509';
 import { alternativeNames, nameConstraints, permits } from './certificate-names.ts';

@@ -84,7 +84,7 @@ class JsonReader {
     this.#at++;
     this.#skipSpace();
     // Short elements are parsed in batches. `from` is the start of the current batch; -1 if there is none.
-    for (let [from, comma] = [this.#at, this.#at]; !isClosing(this.#unit()) || from !== this.#at; ) {
+    for (let [from, comma] = [this.#at, this.#at]; !isClosing(this.#unit()) || from !== this.#at;) {
       const name = isArray ? '' : this.#name();
       const end = this.#endOfValue(this.#at, this.#at + PIECE);
       if (end >= 0) this.#at = end;

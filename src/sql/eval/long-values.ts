@@ -172,7 +172,7 @@ const CHARACTERS_PER_TURN = CHARACTERS_LIKE_ELEMENT * EFFORT_AT_ONCE;
 /** Like `JSON.stringify` of a string, but yields between steps. */
 function* quotedSteps(text: string, meter: TextMeter): Steps<string> {
   const pieces: string[] = [];
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const end = endOfPiece(text, from, CHARACTERS_PER_TURN);
     pieces.push(meter.add(JSON.stringify(text.slice(from, end)).slice(1, -1)));
     from = end;

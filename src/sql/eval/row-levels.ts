@@ -74,7 +74,7 @@ export class RowCursor {
     const last = levels.length - 1;
     const { work } = frame;
     let steps = 0;
-    for (; steps < stepsMax; ) {
+    for (; steps < stepsMax;) {
       const depth = this.#depth;
       const level = levels[depth] as Level;
       const values = this.#values[depth] ?? [];

@@ -121,7 +121,7 @@ async function firstsOf(
     if (!isTold) untold++;
     firsts.push({ number, item: isTold ? itemWith(path, decodeIndexValue(value)) : undefined });
   };
-  for (let from: Uint8Array | undefined = range.from; from !== undefined; ) {
+  for (let from: Uint8Array | undefined = range.from; from !== undefined;) {
     await meter.began();
     const cursor = source.scanIndex({ pathId, range: { from, to: range.to } });
     from = undefined;

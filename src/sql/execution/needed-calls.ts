@@ -93,7 +93,7 @@ export class NeededCalls {
         this.#hasRow = false;
         work.beginRow();
         const step = () => next(one);
-        for (let found: Found = 'row'; found !== 'end'; ) {
+        for (let found: Found = 'row'; found !== 'end';) {
           const attempted = work.attempt(step);
           found = attempted === LATER ? await this.#execution.settle(step) : (attempted as Found);
           if (this.#execution.pacing.isPauseDue) await this.#execution.pause();

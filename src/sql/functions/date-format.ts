@@ -25,7 +25,7 @@ export function compileDateFormat(format: string): DateFormat | undefined {
     throw new DatabaseError('BadRequest', message);
   }
   const pieces: Piece[] = [];
-  for (let i = 0; i < format.length; ) {
+  for (let i = 0; i < format.length;) {
     const character = format.charAt(i);
     if (character === '\\') {
       if (i + 1 >= format.length) return undefined;

@@ -8,7 +8,7 @@ const PIECE = 16_384;
 export function* changedSteps(text: string, change: (piece: string) => string): Steps<string> {
   if (text.length <= PIECE) return change(text);
   const pieces: string[] = [];
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const end = endOfPiece(text, from, PIECE);
     pieces.push(change(text.slice(from, end)));
     from = end;

@@ -161,7 +161,7 @@ function* extractAll(regex: Regex, text: string, group: number): Steps<Value> {
   }
   const search = searchFor(regex, text, group);
   let matches = 0;
-  for (let from = 0; found.length < ARRAY_LENGTH_MAX; ) {
+  for (let from = 0; found.length < ARRAY_LENGTH_MAX;) {
     const match = yield* search.find(from);
     if (match === undefined) break;
     keep(search.group(group));

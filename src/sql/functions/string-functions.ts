@@ -225,7 +225,7 @@ function* splitSteps(text: string, part: string): Steps<string[]> {
   if (searchEffort(text, part) + text.length < PIECE) return text.split(part);
   const parts: string[] = [];
   // Each search for a long part builds a table of it; that is affordable once per occurrence.
-  for (let from = 0; ; ) {
+  for (let from = 0; ;) {
     const place =
       part.length <= NATIVE_PART_MAX ? text.indexOf(part, from) : yield* placeSteps(text, part, from);
     parts.push(place < 0 ? text.slice(from) : text.slice(from, place));

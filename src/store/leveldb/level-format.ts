@@ -96,7 +96,7 @@ export function liveTables(manifest: Buffer): Map<string, KeySpan> {
 /** Stops at a torn or damaged record: LevelDB verifies the manifest itself when it opens. */
 function* manifestEdits(bytes: Buffer): Generator<Buffer> {
   const fragments: Buffer[] = [];
-  for (let at = 0; ; ) {
+  for (let at = 0; ;) {
     const restOfPage = MANIFEST_PAGE_BYTES - (at % MANIFEST_PAGE_BYTES);
     if (restOfPage < FRAGMENT_HEADER_BYTES) at += restOfPage;
     const start = at + FRAGMENT_HEADER_BYTES;
@@ -112,7 +112,7 @@ function* manifestEdits(bytes: Buffer): Generator<Buffer> {
 
 /** An edit lists its deletions first. */
 function applyEdit(record: Buffer, tables: Map<string, KeySpan>): void {
-  for (const fields = new Decoder(record); fields.hasMore; ) {
+  for (const fields = new Decoder(record); fields.hasMore;) {
     const field = fields.varint();
     // A level, the length of the comparator's name, or the field's only number.
     const number = fields.varint();
@@ -157,7 +157,7 @@ export function listedHandles(block: Buffer): (BlockHandle & { readonly last: Bu
   const restartPoints = content.readUInt32LE(content.length - 4);
   const entries = new Decoder(content.subarray(0, -4 * (restartPoints + 1)));
   const handles = [];
-  for (let key = Buffer.alloc(0); entries.hasMore; ) {
+  for (let key = Buffer.alloc(0); entries.hasMore;) {
     const shared = key.subarray(0, entries.varint());
     const keyBytes = entries.varint();
     entries.varint(); // Length of the handle.
@@ -171,7 +171,7 @@ export function listedHandles(block: Buffer): (BlockHandle & { readonly last: Bu
 function decompressSnappy(compressed: Buffer): Buffer {
   const input = new Decoder(compressed);
   const output = Buffer.alloc(input.varint());
-  for (let at = 0; input.hasMore; ) {
+  for (let at = 0; input.hasMore;) {
     const tag = input.byte();
     const kind = tag & 3;
     const argument = tag >> 2;

@@ -31,7 +31,7 @@ export async function lookUpMany(
   while (values.length < keys.length) {
     await nextTurn(folder.runtime);
     const end = Math.min(keys.length, values.length + PER_TURN.keys);
-    for (let bytes = 0; values.length < end && bytes < PER_TURN.bytes; ) {
+    for (let bytes = 0; values.length < end && bytes < PER_TURN.bytes;) {
       if (folder.prefersPool()) {
         const some = keys.slice(values.length, values.length + POOLED_READS_MAX);
         values.push(...(await Promise.all(some.map((key) => lookUpInPool(runs, key)))));

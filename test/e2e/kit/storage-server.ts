@@ -74,7 +74,7 @@ export class Writer {
 /** Reads the change feed to its end, from `etag` or from the beginning. */
 export async function readFeed(client: SqlClient, etag?: string) {
   const values = new Map<string, number>();
-  for (let place = etag; ; ) {
+  for (let place = etag; ;) {
     const headers = {
       'a-im': 'Incremental feed',
       'x-ms-max-item-count': '7',

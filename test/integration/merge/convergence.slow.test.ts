@@ -127,7 +127,7 @@ class World {
   finish(draws: readonly number[]): void {
     let draw = 0;
     const next = () => draws[draw++ % draws.length] ?? 0;
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       isBusy = false;
       const first = next();
       for (let place = 0; place < this.regions.length; place++) {

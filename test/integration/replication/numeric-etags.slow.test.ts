@@ -54,7 +54,7 @@ async function page(region, start, more = {}) {
 
 async function drain(region, start, more = {}) {
   const items = [];
-  for (let etag = start; ; ) {
+  for (let etag = start; ;) {
     const result = await page(region, etag, more);
     items.push(...result.items);
     etag = result.etag;

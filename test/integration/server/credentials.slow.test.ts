@@ -302,7 +302,7 @@ test('a tenant that is backed up with a rotated key and restored stays in its cl
 
 test('the audit log pages through all its entries', async () => {
   const entries = [];
-  for (let before = Number.MAX_SAFE_INTEGER; before !== undefined; ) {
+  for (let before = Number.MAX_SAFE_INTEGER; before !== undefined;) {
     const page = await (await fetch(`${server.management}audit?before=${before}`)).json();
     entries.push(...page.value);
     before = page.before;

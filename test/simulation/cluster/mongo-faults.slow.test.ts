@@ -152,7 +152,7 @@ test.each(SEEDS)('every write applies once, and cursors and streams miss nothing
       }
     };
     const follow = async (run) => {
-      for (let cursor: object | undefined; !isOver || acknowledged.some((field) => !streamed.has(field)); ) {
+      for (let cursor: object | undefined; !isOver || acknowledged.some((field) => !streamed.has(field));) {
         const resume = { ...watch({ resumeAfter: token }), lsid: { id: 99 } };
         ({ cursor } = await run(cursor ? nextBatchOf(cursor, { maxTimeMS: 500 }) : resume));
         for (const event of cursor?.firstBatch ?? cursor?.nextBatch ?? [])

@@ -161,7 +161,7 @@ test('a batch that has begun waits for a shard without throughput', () =>
     await cluster.sleep(1_000);
     const k = range(0, 20).find((one) => shardOfKey(one) !== shardOfKey(100));
     const text = 'x'.repeat(900_000);
-    for (let code: unknown; code === undefined; )
+    for (let code: unknown; code === undefined;)
       ({ code } = await outcomeOf(run({ insert: 's', documents: range(0, 8).map(() => ({ k, text })) })));
     expect(await brief(connection, insert(range(100, 200)))).toEqual({ n: 100 });
     await cluster.running

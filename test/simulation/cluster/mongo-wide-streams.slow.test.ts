@@ -16,7 +16,7 @@ afterEach(() => vi.restoreAllMocks());
 /** Reads until nothing more comes. */
 async function eventsOf(run, opened) {
   const events = [];
-  for (let isOpen = true; isOpen; ) {
+  for (let isOpen = true; isOpen;) {
     const { cursor } = await run(nextBatchOf(opened, { maxTimeMS: 1_000 }));
     events.push(...cursor.nextBatch);
     isOpen = cursor.id !== 0 && cursor.nextBatch.length > 0;

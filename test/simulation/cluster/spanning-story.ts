@@ -52,7 +52,7 @@ export const outcomeOf = (reply) =>
 /** Reads `count` events, or gives up after 40 empty batches. */
 export async function eventsOf(run, cursor, count) {
   const events = [];
-  for (let empty = 0; empty < 40 && events.length < count; ) {
+  for (let empty = 0; empty < 40 && events.length < count;) {
     const { nextBatch } = (await run(nextBatchOf(cursor, { maxTimeMS: 500 }))).cursor;
     if (nextBatch.length === 0) empty++;
     events.push(...nextBatch);

@@ -45,7 +45,7 @@ export class SimulatedBackup {
       onProgress: ignore,
     };
     const startMs = this.#parts.machine.nowMs();
-    for (let attempts = 0; ; ) {
+    for (let attempts = 0; ;) {
       await sleep(this.#parts.machine, PASS_EVERY_MS);
       const isLast = this.#isEnding;
       try {

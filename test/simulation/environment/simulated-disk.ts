@@ -31,15 +31,7 @@ export interface Latency {
 }
 
 export type Operation =
-  | 'close'
-  | 'open'
-  | 'read'
-  | 'write'
-  | 'sync'
-  | 'truncate'
-  | 'rename'
-  | 'remove'
-  | 'sync-directory';
+  'close' | 'open' | 'read' | 'write' | 'sync' | 'truncate' | 'rename' | 'remove' | 'sync-directory';
 
 export interface Fault {
   readonly operation: Operation;
@@ -363,7 +355,7 @@ export class SimulatedDisk {
         continue;
       }
       const { position, bytes } = change;
-      for (let start = 0; start < bytes.length; ) {
+      for (let start = 0; start < bytes.length;) {
         const end = Math.min(bytes.length, start + PAGE_BYTES - ((position + start) % PAGE_BYTES));
         if (this.#random() < keep) this.#writePage(synced, position + start, bytes.subarray(start, end));
         start = end;
@@ -379,7 +371,7 @@ export class SimulatedDisk {
     if (luck < 0.7) {
       content.write(position, bytes);
     } else if (luck < 0.9) {
-      for (let start = 0; start < bytes.length; ) {
+      for (let start = 0; start < bytes.length;) {
         const end = Math.min(bytes.length, start + SECTOR_BYTES - ((position + start) % SECTOR_BYTES));
         if (this.#random() < 0.5) content.write(position + start, bytes.subarray(start, end));
         start = end;

@@ -73,7 +73,7 @@ class Shrinking {
   }
 
   async dropActs(): Promise<void> {
-    for (let parts = 2; ; ) {
+    for (let parts = 2; ;) {
       const acts = this.#acts;
       const size = Math.ceil(acts.length / parts);
       let isSmaller = false;

@@ -236,13 +236,7 @@ export function drawSwarm(random: SeededRandom, scale: Scale): Swarm {
 }
 
 type Variety =
-  | 'hasBank'
-  | 'level'
-  | 'withRelaxing'
-  | 'withInserts'
-  | 'hasPatchShapes'
-  | 'hasLoneWriter'
-  | 'driftPpmMax';
+  'hasBank' | 'level' | 'withRelaxing' | 'withInserts' | 'hasPatchShapes' | 'hasLoneWriter' | 'driftPpmMax';
 
 /** What few worlds have each, drawn apart: all others stay what they were. */
 function varied(world: Omit<Swarm, Variety>, random: SeededRandom): Swarm {

@@ -124,7 +124,7 @@ export class Tailers {
     for (const tailer of this.#tailers) {
       const deadlineMs = runtime.elapsedMs + CATCH_UP_MS_MAX;
       // Once more after the end, perhaps in another region.
-      for (let ends = 0; ends < 2 && runtime.elapsedMs < deadlineMs; ) {
+      for (let ends = 0; ends < 2 && runtime.elapsedMs < deadlineMs;) {
         const page = await this.#look(tailer, CATCH_UP_ITEMS_MAX);
         if (page?.isModified === false) ends += 1;
         if (page === undefined) await runtime.sleep(100, 'tail');

@@ -74,7 +74,7 @@ export async function readChanges(
   const first: ChangeStart = sinceMs > 0 ? { kind: 'time', ms: sinceMs } : { kind: 'beginning' };
   const scope = { path, ...readContextOf(request), ...(partitionKey && { partitionKey: [partitionKey] }) };
   let rows: Row[] = [];
-  for (let futile = 0; rows.length === 0 && unread.length > 0 && futile < FUTILE_READS_MAX; ) {
+  for (let futile = 0; rows.length === 0 && unread.length > 0 && futile < FUTILE_READS_MAX;) {
     const { etag, min, max } = unread.shift() as Stretch;
     const result = await items.changes({
       ...scope,

@@ -165,7 +165,7 @@ async function forEachPartition(
   groups: readonly Group<Mutation>[],
   run: (group: Group<Mutation>) => Promise<void>,
 ): Promise<void> {
-  for (let start = 0; start < groups.length; ) {
+  for (let start = 0; start < groups.length;) {
     if (start > 0) await budget.turn();
     const running: Promise<void>[] = [];
     for (let rows = 0; rows < CONCURRENT_ROWS && start < groups.length; start++) {

@@ -11,7 +11,7 @@ export async function inPieces<T>(
   rows: readonly T[],
   take: (piece: readonly T[]) => boolean,
 ): Promise<boolean> {
-  for (let end = 0; end < rows.length; ) {
+  for (let end = 0; end < rows.length;) {
     if (budget.isDue) await budget.turn();
     const start = end;
     do {

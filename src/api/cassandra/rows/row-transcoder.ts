@@ -121,7 +121,7 @@ export class RowTranscoder {
    */
   #isAllLive(body: Buffer, start: number, nowSeconds: number): boolean {
     let mayHaveDropped = this.#table.stored.droppedProperties.length > 0;
-    for (let at = start; body[at - 1] !== CLOSING_BRACE; ) {
+    for (let at = start; body[at - 1] !== CLOSING_BRACE;) {
       const from = endOfString(body, at) + 1;
       const to = endOfValue(body, from);
       if (spells(body, at, EMPTY)) return false;

@@ -56,7 +56,7 @@ export async function readSlices(request: Request, read: SliceRead): Promise<boo
   open(page.head);
   if (page.head !== undefined && (page.unsweptCount ?? 0) >= SWEPT_ROWS_MIN)
     request.node.sweeps.resume(table, page.head);
-  for (let taken = 0; await take(page.rows.slice(taken)); ) {
+  for (let taken = 0; await take(page.rows.slice(taken));) {
     const earlier = page;
     const { continuation } = earlier;
     if (continuation !== undefined)

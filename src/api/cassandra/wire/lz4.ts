@@ -49,7 +49,7 @@ export function compress(data: Buffer): Buffer {
     written += length;
   };
   const matchEnd = data.length - TAIL.literals;
-  for (let at = 0, misses = 0; at <= data.length - TAIL.unmatched; ) {
+  for (let at = 0, misses = 0; at <= data.length - TAIL.unmatched;) {
     const word = data.readInt32LE(at);
     const slot = Math.imul(word, 0x9e3779b1) >>> (32 - HASH_BITS);
     const offset = at - (positions[slot] as number);
@@ -89,7 +89,7 @@ export function decompressBlock(body: Buffer, size: number): Buffer {
   const readByte = (): number => body[at++] ?? damaged();
   const readLength = (nibble: number): number => {
     let length = nibble;
-    for (let more = nibble === LONG; more; ) {
+    for (let more = nibble === LONG; more;) {
       const byte = readByte();
       length += byte;
       more = byte === 255;
@@ -108,7 +108,7 @@ export function decompressBlock(body: Buffer, size: number): Buffer {
     const end = written + MATCH_MIN + readLength(token & LONG);
     if (offset === 0 || offset > written || end > size) damaged();
     // A match may overlap its own output, so it is copied in pieces that double.
-    for (const start = written - offset; written < end; ) {
+    for (const start = written - offset; written < end;) {
       const length = Math.min(written - start, end - written);
       copy(out, start, length, out, written);
       written += length;

@@ -9,16 +9,7 @@ import { decimalOf, decimalText, numberKey, TypedNumber } from './typed-number.t
 /** A `bigint` is a 64-bit integer. `numberOfInteger` in `base` decides between `number` and `bigint`. */
 export type Scalar = string | number | bigint | boolean;
 export type Value =
-  | null
-  | Scalar
-  | TypedNumber
-  | Date
-  | Token
-  | Element
-  | Property
-  | Path
-  | Value[]
-  | ValueMap;
+  null | Scalar | TypedNumber | Date | Token | Element | Property | Path | Value[] | ValueMap;
 
 /** An enum constant such as `T.id`. Tokens are interned, so `===` compares them. */
 export class Token {

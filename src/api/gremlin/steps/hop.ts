@@ -226,7 +226,7 @@ class LazyHop {
   }
 
   async *run(batch: Batch, frame: Frame, hop: Hop): Flow {
-    for (let start = 0; start < batch.length; ) {
+    for (let start = 0; start < batch.length;) {
       const some: Traverser[] = [];
       let end = start;
       while (end < batch.length && some.length < this.#size) {

@@ -42,7 +42,7 @@ export function countContainers(json: Buffer): number {
 
 /** The request with `{}` in place of the object that follows the first string `"args"`. */
 export function withoutArgs(json: Buffer): Buffer {
-  for (let start = json.indexOf(QUOTE); start >= 0; ) {
+  for (let start = json.indexOf(QUOTE); start >= 0;) {
     const end = stringEnd(json, start);
     if (end - start === ARGS.length && ARGS.compare(json, start, end) === 0) {
       const opening = json.indexOf('{', end);

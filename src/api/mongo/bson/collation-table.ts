@@ -110,7 +110,7 @@ function expansionsOf(variants: string[], heads: readonly string[], levels: read
   let target = '';
   for (let length = 0; length < EXPANSION_MAX && base(first, target) !== 0; length++) {
     let low = 0;
-    for (let high = heads.length; low < high; ) {
+    for (let high = heads.length; low < high;) {
       const middle = (low + high) >>> 1;
       if (base(target + heads[middle], first) <= 0) low = middle + 1;
       else high = middle;

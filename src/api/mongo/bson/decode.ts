@@ -157,7 +157,7 @@ class Decoder {
 
   *fieldSteps<T extends Doc | Value[]>(into: T, depth: number): Steps<T> {
     const last = this.#open(depth);
-    for (let stepEnd = this.#at + STEP_BYTES; this.#at < last; ) {
+    for (let stepEnd = this.#at + STEP_BYTES; this.#at < last;) {
       if (this.#at >= stepEnd) {
         stepEnd = this.#at + STEP_BYTES;
         yield;

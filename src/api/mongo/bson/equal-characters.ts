@@ -128,7 +128,7 @@ async function classesOf(ascending: readonly string[], compare: Compare, turn: T
 /** The last of the sorted `choices` for which `isWithin` holds. */
 function lastWithin<T>(choices: readonly T[], isWithin: (choice: T) => boolean): T | undefined {
   let low = 0;
-  for (let high = choices.length; low < high; ) {
+  for (let high = choices.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (isWithin(choices[middle] as T)) low = middle + 1;
     else high = middle;

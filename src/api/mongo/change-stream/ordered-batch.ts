@@ -63,7 +63,7 @@ export async function orderedBatch(
   );
   pass.add(first);
   for (;;) {
-    for (let isOpen = true; isOpen && !pass.isSwamped; ) {
+    for (let isOpen = true; isOpen && !pass.isSwamped;) {
       const page = await read(hybridTime(pass.untilMs + 1) - 1, pass.end?.etag);
       if (page === undefined) return undefined;
       pass.add(await budget.finish(batchOf(page)));

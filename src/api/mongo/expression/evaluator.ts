@@ -191,7 +191,7 @@ export class Evaluator {
   }
 
   async #repeat<T>(attempt: () => T, first: Deferred): Promise<T> {
-    for (let deferred = first; ; ) {
+    for (let deferred = first; ;) {
       await deferred.finish();
       try {
         return attempt();

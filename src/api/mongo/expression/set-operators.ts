@@ -14,7 +14,7 @@ function* setOf(
 ): Steps<Map<string, Value>> {
   scope.charge(values);
   const members = new Map<string, Value>();
-  for (let at = 0; at < values.length; ) {
+  for (let at = 0; at < values.length;) {
     const key = keyOf(values[at], scope.context.collation);
     if (!members.has(key) && isWanted?.(key) !== false) members.set(key, values[at] as Value);
     if (++at % MEMBERS_PER_STEP === 0) yield;

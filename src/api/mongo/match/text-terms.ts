@@ -130,7 +130,7 @@ export function* termSteps(
   termsOf: (text: string) => string[],
   take: (term: string) => void,
 ): Steps<void> {
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     if (from > 0) yield;
     WORD_END.lastIndex = from + PIECE_LENGTH;
     const to = WORD_END.exec(text)?.index ?? text.length;

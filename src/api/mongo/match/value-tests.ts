@@ -102,7 +102,7 @@ export function memberOf(values: Value[], collation?: Collation): ValueTest {
 /** The length of the prefix of a list for which a condition holds, by binary search. */
 export function countWhile<T>(sorted: readonly T[], holds: (member: T) => boolean): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (holds(sorted[middle] as T)) low = middle + 1;
     else high = middle;

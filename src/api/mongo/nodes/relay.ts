@@ -121,7 +121,7 @@ async function runOnFirstReached(
   request: Request,
   choose: (passed: readonly string[]) => string | undefined,
 ): Promise<Reply> {
-  for (const passed: string[] = []; ; ) {
+  for (const passed: string[] = []; ;) {
     const address = choose(passed) ?? request.services.nodes.self;
     const reply = await runOn(request, address);
     if (reply !== undefined) return reply;

@@ -138,7 +138,7 @@ export const RULES: readonly Rule[] = [
  */
 export function optimize(given: readonly Doc[], rules = RULES): Doc[] {
   const stages = [...given];
-  for (let at = 0, rewrites = 0; at + 1 < stages.length && rewrites < REWRITES_MAX; ) {
+  for (let at = 0, rewrites = 0; at + 1 < stages.length && rewrites < REWRITES_MAX;) {
     const following = stages.slice(at + 2, at + 2 + LOOKAHEAD);
     let replacement: Doc[] | undefined;
     for (const rule of rules) replacement ??= rule(stages[at] as Doc, stages[at + 1] as Doc, following);

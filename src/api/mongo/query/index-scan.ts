@@ -337,7 +337,7 @@ async function* pagesOf(query: ScannedQuery, paging: Paging, first?: ScanResult)
   const { request } = paging;
   const seen = [new Set<number>()];
   let read = 0;
-  for (let page = first ?? (await nextPage(query, paging, 0)); ; ) {
+  for (let page = first ?? (await nextPage(query, paging, 0)); ;) {
     const { numbers = [], isRefused, traits = {} } = page.sorted ?? {};
     if (isRefused)
       throw new MongoError('QueryPlanKilled', 'An index of this query was dropped or has changed');

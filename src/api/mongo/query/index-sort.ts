@@ -156,7 +156,7 @@ async function* merged(left: Batches, right: Batches, order: SortOrder): Batches
     held: [] as Doc[],
   }));
   try {
-    for (let open = sides; open.length > 0; ) {
+    for (let open = sides; open.length > 0;) {
       const empty = open.find(({ held }) => held.length === 0);
       if (empty !== undefined) {
         const { value, done } = await empty.iterator.next();

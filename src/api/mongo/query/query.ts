@@ -380,7 +380,7 @@ export class Query {
 
   async #inPieces<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): Promise<T[]> {
     const kept: T[] = [];
-    for (let at = 0, length = PIECE_ITEMS.rejected / 2; at < rows.length; ) {
+    for (let at = 0, length = PIECE_ITEMS.rejected / 2; at < rows.length;) {
       const piece = this.#matching(rows.slice(at, at + length), matcher, keep);
       const found: T[] = piece instanceof Promise ? await piece : piece;
       kept.push(...found);

@@ -117,7 +117,7 @@ export class RowMatcher {
         : this.#tested.decode(row);
       budget.add(ROW_BYTE_WORK * row.length);
       const isMatch = evaluator.run(this.#matcher.test, document);
-      if (isMatch instanceof Promise ? await isMatch : isMatch) {
+      if (isMatch === true || (isMatch !== false && (await isMatch))) {
         const kept = this.#kept?.isSlow(row)
           ? await budget.finish(this.#kept.steps(row))
           : this.#kept?.decode(row);

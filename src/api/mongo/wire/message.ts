@@ -124,7 +124,7 @@ export function* commandSteps({ payload, isLegacy }: Encoded): Steps<Doc> {
   const budget = { containers: CONTAINERS_MAX };
   let command: Doc | undefined;
   const sequences: [string, Doc[]][] = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const kind = payload[at];
     const section = sliceAt(payload, at + 1, kind === 1 ? MESSAGE_BYTES_MAX : COMMAND_BYTES_MAX);
     if (kind === 0 && command === undefined) command = yield* decodeCommand(section, budget, RECEIVE);
@@ -153,7 +153,7 @@ function* readSequence(section: Buffer, budget: DecodeBudget): Steps<[string, Do
   const name = section.toString('utf8', 4, nameEnd);
   const documents: Doc[] = [];
   const decoded = new StepCounter(STEP_BYTES);
-  for (let at = nameEnd + 1; at < section.length; ) {
+  for (let at = nameEnd + 1; at < section.length;) {
     if (decoded.isDue()) yield;
     const bytes = sliceAt(section, at);
     const document =

@@ -154,7 +154,7 @@ class Lane<Result> {
   async run(): Promise<boolean> {
     const { operation, collection } = this.#window;
     try {
-      for (let at = 0; at < this.statements.length; ) {
+      for (let at = 0; at < this.statements.length;) {
         await operation.pause();
         if (operation.services.catalog.isParked(collection.path)) return false;
         const { outcomes, isLast } = await this.#commit(at);

@@ -78,7 +78,7 @@ export function decidedInSlices<T, Result>(
 
 /** Does all work that `attempt` defers. Its other errors count only if the write meets them too. */
 async function finishAll(first: Deferred, attempt: () => unknown): Promise<void> {
-  for (let error: unknown = first; error instanceof Deferred; ) {
+  for (let error: unknown = first; error instanceof Deferred;) {
     await error.finish();
     try {
       attempt();

@@ -26,7 +26,7 @@ export async function stageInserts(
   const { operation, transaction, collection, batch } = inserts;
   const stage = ({ key, change, document }: Insertion): Promise<void> =>
     transaction.modify(operation, { collection, key }, () => [change, document], true);
-  for (let position = 0; position < batch.statements.length; ) {
+  for (let position = 0; position < batch.statements.length;) {
     if (position > 0) await operation.pause();
     const window = await beforeFirstStored(inserts, windowAt(inserts, position));
     const staging =

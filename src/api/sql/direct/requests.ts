@@ -169,7 +169,7 @@ class Fields {
 export function readGreeting(head: Buffer): string {
   if (head.readUInt32LE(4) !== 0) throw new FrameError('The first frame must open the connection.');
   let userAgent = '';
-  for (const token = new TokenReader(head); token.next(); )
+  for (const token = new TokenReader(head); token.next();)
     if (token.id === USER_AGENT_TOKEN) userAgent = token.text().replace(/[^ -~]/g, '?');
   return userAgent;
 }
@@ -178,7 +178,7 @@ export function readGreeting(head: Buffer): string {
 export function readRequest(head: Buffer, client: ClientFacts): DirectRequest {
   const headers: Record<string, string> = { host: client.host, 'user-agent': client.userAgent };
   const fields = new Fields();
-  for (const token = new TokenReader(head); token.next(); ) readToken(token, fields, headers);
+  for (const token = new TokenReader(head); token.next();) readToken(token, fields, headers);
   const { requestId, hasBody, match, start, end } = fields;
   if (requestId === undefined) throw new FrameError('A request must have a TransportRequestID.');
   const resourceType = head.readUInt16LE(4);

@@ -69,7 +69,7 @@ function isLongText(row: Buffer | string): row is string {
 /** Sums `each` over the pieces of a text, and yields after each piece. `sum` is the total so far. */
 function* sumSteps(text: string, each: (piece: string, sum: number) => number): Steps<number> {
   let sum = 0;
-  for (let from = 0; from < text.length; ) {
+  for (let from = 0; from < text.length;) {
     const end = endOfPiece(text, from, PIECE_LENGTH);
     sum += each(text.slice(from, end), sum);
     from = end;

@@ -101,7 +101,7 @@ function parseMultiline(
 ): { cells: Cell[] | undefined; text: string } {
   const taken: Located[] = [];
   let text = start;
-  for (let isOpen = endsInQuotes(start, delimiter, false); isOpen && text.length < RECORD_CHARACTERS_MAX; ) {
+  for (let isOpen = endsInQuotes(start, delimiter, false); isOpen && text.length < RECORD_CHARACTERS_MAX;) {
     const line = next();
     if (line === undefined) break;
     taken.push(line);

@@ -45,7 +45,7 @@ async function countAll(
   cursor: { next(count: number): Promise<unknown[]>; close(): Promise<void> },
 ): Promise<number> {
   try {
-    for (let count = 0; ; ) {
+    for (let count = 0; ;) {
       const chunk = await cursor.next(COUNT_CHUNK);
       count += chunk.length;
       if (chunk.length < COUNT_CHUNK) return count;

@@ -192,7 +192,7 @@ describe('the change feed', () => {
   const follow = (text) => {
     let continuation: string | undefined;
     return async (region = 'A') => {
-      for (const rows = []; ; ) {
+      for (const rows = []; ;) {
         const statement = { database: 'ks', container: '', text, continuation };
         const page = await regions.until(endpoint(region).runStatement(statement));
         continuation = page.continuation;

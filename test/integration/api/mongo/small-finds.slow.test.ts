@@ -74,7 +74,7 @@ test('rows, charges and the figures of the profiler are equal', async () => {
   await run({ profile: 2 });
   const answerOf = async (command) => {
     const batches = [];
-    for (let reply = await run(command); ; ) {
+    for (let reply = await run(command); ;) {
       const { firstBatch, nextBatch = firstBatch, id } = reply.cursor;
       const { RequestCharge } = await run({ getLastRequestStatistics: 1 });
       batches.push({ rows: nextBatch, RequestCharge });

@@ -43,7 +43,7 @@ async function connect(region: string) {
       close: () => run({ killCursors: collection, cursors: [getMore], $db }),
       async read() {
         const events = cursor.firstBatch.splice(0);
-        for (let { id } = cursor; id !== 0; ) {
+        for (let { id } = cursor; id !== 0;) {
           const more = (await run({ getMore, collection, maxTimeMS: 500, $db })).cursor;
           events.push(...more.nextBatch);
           stream.token = more.postBatchResumeToken;

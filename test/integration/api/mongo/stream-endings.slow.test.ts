@@ -35,7 +35,7 @@ async function connect(region: string) {
     const collection = name === 1 ? '$cmd.aggregate' : name;
     const read = async () => {
       const events = cursor.firstBatch.splice(0);
-      for (let { id } = cursor; id !== 0; ) {
+      for (let { id } = cursor; id !== 0;) {
         const more = (await run({ getMore, collection, maxTimeMS: 1_000 })).cursor;
         events.push(...more.nextBatch);
         id = more.nextBatch.length === 0 ? 0 : more.id;

@@ -24,7 +24,7 @@ async function watch(name: string | 1, options = {}, client = reader) {
   const collection = name === 1 ? '$cmd.aggregate' : name;
   return async (maxTimeMS = 50) => {
     const events = [...cursor.firstBatch];
-    for (let { id } = cursor; id !== 0; ) {
+    for (let { id } = cursor; id !== 0;) {
       const more = (await regions.until(client.run({ getMore, collection, maxTimeMS }))).cursor;
       events.push(...more.nextBatch);
       id = more.nextBatch.length === 0 ? 0 : more.id;
