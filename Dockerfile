@@ -1,6 +1,6 @@
 # `docker build .` makes the server's image, and `--target emulator` the stand-in for Microsoft's emulator.
-# A base needs Node.js 20.19 or later, npm, tar, and a user `node`.
-ARG BASE=node:24-bookworm-slim
+# A base needs Node.js 26 or later, npm, tar, and a user `node`.
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS build
 WORKDIR /source
@@ -15,8 +15,6 @@ RUN ln -s /opt/orrery/dist/cli/launch.cjs /usr/local/bin/orrery && install -d -o
 USER node
 # Beyond the container, the server needs ORRERY_KEY and TLS, or ORRERY_ALLOW_PUBLIC_KEY=true.
 ENV ORRERY_HOST=0.0.0.0 ORRERY_DATA=/data ORRERY_SINGLE_ENDPOINT=true
-# For a base before Node.js 22.15, where the server cannot give itself V8's flags.
-ENV NODE_OPTIONS="--v8-pool-size=1 --max-semi-space-size=32"
 VOLUME /data
 # Not `orrery status`, which fails while a fault test has killed a region.
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s \

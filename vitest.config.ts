@@ -9,7 +9,7 @@ const project = (name: string, include: string[], extra: object = {}, exclude: s
     ...tiered(include, exclude),
     environment: 'node',
     expect: { poll: { timeout: 30_000 } },
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     ...extra,
   },
 });

@@ -14,19 +14,18 @@ concurrency:
 
 jobs:
   quick:
-    name: npm test (${{ matrix.os }}, Node.js ${{ matrix.node }})
+    name: npm test (${{ matrix.os }})
     strategy:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15, windows-2025]
-        node: [20, 24]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: ${{ matrix.node }}
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm test
@@ -35,7 +34,7 @@ jobs:
       - if: failure()
         uses: actions/upload-artifact@v4.6.2
         with:
-          name: logs-${{ matrix.os }}-${{ matrix.node }}
+          name: logs-${{ matrix.os }}
           path: node_modules/.cache/orrery-tests
           include-hidden-files: true
 
@@ -44,7 +43,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The pipeline installs Debian's packages, and its cluster tests create network namespaces.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 30
     steps:

@@ -21,7 +21,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       # The build bundles devDependencies into the package, so they count too.
       - run: npm audit --package-lock-only --include=dev
         working-directory: ${{ matrix.folder }}
@@ -47,7 +47,7 @@ jobs:
         part: ${{ fromJSON(needs.parts.outputs.names) }}
     runs-on: ubuntu-24.04
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --privileged --init
     timeout-minutes: 45
     steps:
@@ -71,7 +71,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The suites name Debian's packages.
     container:
-      image: node:24-bookworm
+      image: node:26-bookworm
       options: --init
     timeout-minutes: 180
     env:
@@ -122,7 +122,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 24
+          node-version: 26
       - id: orrery
         uses: ./
         with:
@@ -142,7 +142,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run sim -- --seeds 500 --from 10000000
@@ -154,7 +154,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npx vitest run --project fuzz
@@ -169,7 +169,7 @@ jobs:
       - uses: actions/checkout@v4.2.2
       - uses: actions/setup-node@v4.4.0
         with:
-          node-version: 24
+          node-version: 26
           cache: npm
       - run: npm ci
       - run: npm run test:coverage

@@ -36,7 +36,7 @@ export default defineConfig({
         ],
     maxWorkers: 1,
     reporters: ['verbose', new TestResults()],
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     testTimeout: 300_000,
     hookTimeout: 300_000,
   },

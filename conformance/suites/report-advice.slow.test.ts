@@ -1,6 +1,6 @@
 /** The report counts what was read, and each piece of its advice lowers the charge. */
 import { TableClient } from '@azure/data-tables';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { clientsOf } from '../fixtures/five-apis.ts';
 import { processLayouts } from '../harness/deployment.ts';
@@ -24,7 +24,7 @@ const branch = fc
   .map(([fields, n, isRange]) =>
     fields.map((field) => [field, isRange && field === 'a' ? '<=' : '=', ITEMS[n][field]]),
   );
-const FILTERS = fc.sample(fc.array(branch, { minLength: 1, maxLength: 3 }), { seed: 99, numRuns: 8 });
+const FILTERS = await fc.sample(fc.array(branch, { minLength: 1, maxLength: 3 }), { seed: 99, numRuns: 8 });
 const sqlOf = (filter, prefix) =>
   filter.map((terms) => terms.map((term) => prefix + term.join(' ')).join(' AND ')).join(' OR ');
 
@@ -34,8 +34,8 @@ const anyTerm = fc.constantFrom(
   ...['ARRAY_CONTAINS(c.list, 49)', 'c.a >= 0', 'c.c != 1', 'IS_DEFINED(c.o)', "STARTSWITH(c.name, 'N')"],
   ...['c.b = c.c', "LOWER(c.name) = 'name 7'"],
 );
-const ANY_FILTERS = fc
-  .sample(
+const ANY_FILTERS = (
+  await fc.sample(
     fc.tuple(
       anyTerm,
       fc.constantFrom('AND', 'AND', 'OR'),
@@ -44,7 +44,7 @@ const ANY_FILTERS = fc
     ),
     { seed: 99, numRuns: 24 },
   )
-  .map((parts) => parts.join(' '));
+).map((parts) => parts.join(' '));
 
 describe.each(processLayouts(['one process', []], ['workers', ['--workers', '2']]))('%s', (_, flags) => {
   const server = TestedServer.during({ flags: ['--regions', 'West US', '--report', ...flags] });

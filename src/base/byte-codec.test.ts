@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AssertionError } from './assert.ts';
 import { ByteReader, ByteWriter } from './byte-codec.ts';
@@ -23,8 +23,8 @@ function write(writer: ByteWriter, { kind, value }: Field): void {
   else writer[kind](value);
 }
 
-test('written fields are read back, however often the buffer grew', () => {
-  fc.assert(
+test('written fields are read back, however often the buffer grew', async () => {
+  await fc.assert(
     fc.property(fc.array(field), fc.integer({ min: 1, max: 64 }), (fields, initialBytes) => {
       const writer = new ByteWriter(initialBytes);
       for (const each of fields) write(writer, each);

@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compareBytes, prefixEnd } from './bytes.ts';
 import { isJsonObject } from './json.ts';
 
-test('prefixEnd separates the keys that start with a prefix from all later ones', () => {
-  fc.assert(
+test('prefixEnd separates the keys that start with a prefix from all later ones', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 4 }), fc.uint8Array({ maxLength: 6 }), (prefix, key) => {
       const end = prefixEnd(prefix);
       const starts = compareBytes(key.subarray(0, prefix.length), prefix) === 0;

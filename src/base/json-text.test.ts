@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MemberCursor } from './json-text.ts';
 
-test('a cursor visits the members that JSON.parse finds, and stays at the end of its object', () => {
+test('a cursor visits the members that JSON.parse finds, and stays at the end of its object', async () => {
   const name = fc.string({ unit: fc.constantFrom(...'\\"{}:,é a') });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.dictionary(name, fc.jsonValue({ maxDepth: 2 })), fc.nat(2), (object, indent) => {
       const json = JSON.stringify(object, null, indent);
       const cursor = new MemberCursor(Buffer.from(`{"outer": ${json},"later":1}`), '{"outer":'.length);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import { murmur3x64Hash128, murmur3x64Steps, murmur3x86Hash32 } from './murmur3.ts';
@@ -49,9 +49,9 @@ test('the published 128-bit vectors', () => {
   expect(hex('The quick brown fox jumps over the lazy dog')).toBe('e34bbc7bbc071b6c7a433ca9c49a9347');
 });
 
-test('the 32-bit lanes agree with 64-bit arithmetic for every length and seed', () => {
+test('the 32-bit lanes agree with 64-bit arithmetic for every length and seed', async () => {
   const seed = fc.oneof(fc.constant(0), fc.integer({ min: 0, max: 0x7fffffff }), fc.constant(0xffffffff));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), seed, (bytes, start) => {
       const [a, b, c, d] = murmur3x64Hash128(bytes, start);
       const got = [(BigInt(a) << 32n) | BigInt(b), (BigInt(c) << 32n) | BigInt(d)];

@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { placeOf, SpreadMap } from './spread-map.ts';
 
 const COUNT = 100_000;
 
 describe('a map that grows without a pause', () => {
-  test('behaves like a Map, with few entries or many', () => {
-    fc.assert(
+  test('behaves like a Map, with few entries or many', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.string(), fc.nat(9))), fc.boolean(), (entries, isLarge) => {
         const map = new Map<string, number>();
         const spread = new SpreadMap<number>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter } from './byte-codec.ts';
 import { readValue, writeValue } from './value-codec.ts';
@@ -10,9 +10,9 @@ function encode(value) {
 }
 const roundTrip = (value) => readValue(new ByteReader(encode(value)));
 
-test('a value arrives as its structured clone would', () => {
+test('a value arrives as its structured clone would', async () => {
   const kinds = { withBigInt: true, withDate: true, withMap: true, withSet: true, withNullPrototype: true };
-  fc.assert(
+  await fc.assert(
     fc.property(fc.anything({ ...kinds, maxDepth: 2, stringUnit: 'grapheme-ascii' }), (value) => {
       expect(roundTrip(value)).toEqual(structuredClone(value));
     }),

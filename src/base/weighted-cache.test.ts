@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { WeightedCache } from './weighted-cache.ts';
 
@@ -22,7 +22,7 @@ test('an entry heavier than the cache is not kept, and the old value of its key 
   expect(cache.weight).toBe(0);
 });
 
-test('the cache agrees with a simple list model', () => {
+test('the cache agrees with a simple list model', async () => {
   const key = fc.integer({ min: 0, max: 5 });
   const step = fc.oneof(
     fc.record({ kind: fc.constant('set' as const), key, weight: fc.integer({ min: 0, max: 12 }) }),
@@ -30,7 +30,7 @@ test('the cache agrees with a simple list model', () => {
     fc.record({ kind: fc.constant('delete' as const), key, weight: fc.constant(0) }),
     fc.record({ kind: fc.constant('clear' as const), key, weight: fc.constant(0) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
       const cache = new WeightedCache<number, number>(10);
       let list: { key: number; value: number; weight: number; isHit?: boolean }[] = [];

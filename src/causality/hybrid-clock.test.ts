@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { HybridClock, hybridTime, unixMs } from './hybrid-clock.ts';
 
@@ -60,7 +60,7 @@ test('after a restart no timestamp is issued twice', () => {
   expect(second.clock.now()).toBeGreaterThan(given);
 });
 
-test('every reading is later than all readings and accepted times before it', () => {
+test('every reading is later than all readings and accepted times before it', async () => {
   const steps = fc.array(
     fc.oneof(
       fc.record({ kind: fc.constant('now' as const) }),
@@ -71,7 +71,7 @@ test('every reading is later than all readings and accepted times before it', ()
       }),
     ),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (list) => {
       const { wall, clock } = clockAt(START_MS);
       let latest = 0;

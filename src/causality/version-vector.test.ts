@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { AssertionError, ByteReader, ByteWriter } from '../base/index.ts';
 import { ORIGIN_MAX, sameDot, VersionVector } from './version-vector.ts';
@@ -19,8 +19,8 @@ function decoded(bytes: Uint8Array): VersionVector {
 }
 
 describe('a vector is a set of dots', () => {
-  test('covers is membership', () => {
-    fc.assert(
+  test('covers is membership', async () => {
+    await fc.assert(
       fc.property(
         vectors,
         fc.integer({ min: 1, max: 7 }),
@@ -32,8 +32,8 @@ describe('a vector is a set of dots', () => {
     );
   });
 
-  test('coversAll is inclusion, equals is equality', () => {
-    fc.assert(
+  test('coversAll is inclusion, equals is equality', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, (a, b) => {
         const dots = dotsOf(a);
         expect(a.coversAll(b)).toBe([...dotsOf(b)].every((dot) => dots.has(dot)));
@@ -42,8 +42,8 @@ describe('a vector is a set of dots', () => {
     );
   });
 
-  test('join is union, meet is intersection, total is size', () => {
-    fc.assert(
+  test('join is union, meet is intersection, total is size', async () => {
+    await fc.assert(
       fc.property(vectors, vectors, (a, b) => {
         const union = a.clone();
         union.join(b);
@@ -95,8 +95,8 @@ test('origins and positions outside their ranges are refused', () => {
 });
 
 describe('bytes', () => {
-  test('round trip, also in the middle of other fields', () => {
-    fc.assert(
+  test('round trip, also in the middle of other fields', async () => {
+    await fc.assert(
       fc.property(vectors, (vector) => {
         const writer = new ByteWriter();
         writer.u8(7);

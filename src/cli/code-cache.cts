@@ -1,6 +1,6 @@
 /**
  * Loads the chunks of the bundle with the code that V8 compiled for them in earlier runs. Compiling is a
- * third of a start and of its first requests. Node.js 20 has no such cache of its own.
+ * third of a start and of its first requests. Decision 221 compares it with the cache of Node.js.
  *
  * V8 compiles a function at its first call, so the code is saved when the process exits. A few later runs
  * add the functions that they have called.

@@ -28,8 +28,7 @@ const WRITABLE_BY_OTHERS = 0o022;
 
 /** Where the user's caches lie; undefined if the user has none, or wants no compiled code there. */
 function cacheHome(env: NodeJS.ProcessEnv): string | undefined {
-  // Some releases of Node.js 21 and 22 lack the checksum.
-  if (env.NODE_DISABLE_COMPILE_CACHE || crc32 === undefined) return undefined;
+  if (env.NODE_DISABLE_COMPILE_CACHE) return undefined;
   if (env.XDG_CACHE_HOME && isAbsolute(env.XDG_CACHE_HOME)) return env.XDG_CACHE_HOME;
   if (process.platform === 'win32') return env.LOCALAPPDATA || undefined;
   // Under `sudo`, the home may be another user's.

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 
 const { spawn }: typeof import('node:child_process') = require('node:child_process');
 
-/** Decision 007 gives the reasons. `npm start` repeats them, which saves it the second start. */
+/** Decision 007 gives the reasons. */
 const V8_FLAGS = ['--v8-pool-size=1', '--initial-old-space-size=128', '--max-semi-space-size=32'];
 /** As in stop-signals.ts, which this file cannot import. */
 const ECHO_MS = 500;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import { formatEtag, systemTailOf, withSystemProperties } from '../resource/index.ts';
@@ -37,13 +37,13 @@ function stored(members, ts) {
   return text;
 }
 
-test.each([spaced, stored])('skipping the untouched members changes no terms: %o', (textOf) => {
+test.each([spaced, stored])('skipping the untouched members changes no terms: %o', async (textOf) => {
   const member = fc.tuple(
     fc.constantFrom('"a"', '"\\u0061"', '"b"', '"c"', '"e"'),
     fc.constantFrom('1', '1.0', '"x"', `"${'x'.repeat(70)}"`, `"${'y'.repeat(70)}"`, '[1, 2]', '{"d":1}'),
   );
   const update = fc.tuple(fc.nat(4), fc.nat(1), fc.array(member, { maxLength: 1 }));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(member, { maxLength: 4 }),
       update,

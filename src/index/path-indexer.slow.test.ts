@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { spelledObject } from '../../test/kit/json-spellings.ts';
 import { runs } from '../../test/kit/properties.ts';
@@ -42,14 +42,17 @@ test.each([
     ['/a/*', '/b/[]/a/?'],
   ],
   [['/a/[]/*', '/b/a/*', '/c/?'], ['/*']],
-])('with %j and without %j, a text has the terms of what JSON.parse makes of it', (included, excluded) => {
-  // One indexer for all items: the names that it has cached must not affect later items.
-  const indexer = indexerOf(included, excluded);
-  fc.assert(
-    fc.property(spelledObject, (text) => expectAsParsed(indexer, text)),
-    { numRuns: runs(400) },
-  );
-});
+])(
+  'with %j and without %j, a text has the terms of what JSON.parse makes of it',
+  async (included, excluded) => {
+    // One indexer for all items: the names that it has cached must not affect later items.
+    const indexer = indexerOf(included, excluded);
+    await fc.assert(
+      fc.property(spelledObject, (text) => expectAsParsed(indexer, text)),
+      { numRuns: runs(400) },
+    );
+  },
+);
 
 test('strings are truncated alike, whatever character or escape is at the limit', () => {
   const indexer = indexerOf(['/*'], []);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import { anchoredText, casesOf, Spellings } from './spellings.ts';
@@ -24,9 +24,9 @@ test('the cases of a character include its lower and upper case, and all that fo
   expect(casesOf('k')).toEqual(['K', 'k', '\u212a']);
 });
 
-test('`from` finds the spelling at or above a key', () => {
+test('`from` finds the spelling at or above a key', async () => {
   const word = fc.array(fc.constantFrom(...'kK\u212asSſ1é𐐀𐐨'), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(word, word, (text, other) => {
       const all = text
         .reduce((starts, one) => starts.flatMap((start) => casesOf(one).map((next) => start + next)), [''])

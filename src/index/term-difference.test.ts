@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { differingTerms } from './term-difference.ts';
 import { TermList } from './term-list.ts';
@@ -12,10 +12,10 @@ function listOf(terms: string[]): TermList {
   return copy;
 }
 
-test('the differing terms are those that only one list has, wherever they stand', () => {
+test('the differing terms are those that only one list has, wherever they stand', async () => {
   const term = fc.string({ unit: fc.constantFrom('a', '\0', '\xff'), maxLength: 6 });
   const terms = fc.uniqueArray(term, { maxLength: 60, size: 'max' });
-  fc.assert(
+  await fc.assert(
     fc.property(terms, terms, fc.nat(60), (old, others, kept) => {
       const now = [...new Set([...old.slice(0, kept), ...others])];
       const [gone, fresh] = differingTerms(listOf(old), listOf(now));

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { TermList } from './term-list.ts';
 
-test('a term list keeps each term once, whether it is short or long', () => {
+test('a term list keeps each term once, whether it is short or long', async () => {
   const term = fc.string({ unit: fc.constantFrom('a', 'b', 'c'), minLength: 1, maxLength: 3 });
   const list = new TermList();
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(term, { minLength: 60 }), (terms) => {
       list.clear();
       for (const text of terms) {

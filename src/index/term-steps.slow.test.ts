@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import { finish } from '../base/index.ts';
@@ -42,9 +42,9 @@ async function blocksOf(gather) {
   return blocks;
 }
 
-test('steps give the same terms and postings as one pass', () =>
-  fc.assert(
-    fc.asyncProperty(
+test('steps give the same terms and postings as one pass', async () =>
+  await fc.assert(
+    fc.property(
       fc.constantFrom(...INDEXERS),
       object,
       fc.option(object, { freq: 2 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import type { Json } from '../base/index.ts';
@@ -101,8 +101,8 @@ const check = (...parts: Parameters<typeof fc.property<[Value, Value]>>) =>
   fc.assert(fc.property(...parts), { numRuns: runs(1500) });
 
 describe('encoding', () => {
-  test('bytes sort as values do; equal bytes only for equal values or inexact ones', () => {
-    check(value, value, (a, b) => {
+  test('bytes sort as values do; equal bytes only for equal values or inexact ones', async () => {
+    await check(value, value, (a, b) => {
       const [x, y] = [encodeIndexValue(a), encodeIndexValue(b)];
       const order = Math.sign(Buffer.compare(x, y));
       if (order === 0 && !isExact(x)) expect(typeOf(a)).toBe(typeOf(b));
@@ -110,8 +110,8 @@ describe('encoding', () => {
     });
   });
 
-  test('exact values and doubles can be decoded, and other values cannot', () => {
-    check(value, value, (a) => {
+  test('exact values and doubles can be decoded, and other values cannot', async () => {
+    await check(value, value, (a) => {
       const encoded = encodeIndexValue(a);
       const whole = typeof a !== 'object' || a === null ? (a === 0 ? 0 : a) : undefined;
       expect(decodeIndexValue(encoded)).toBe(isExact(encoded) || typeof a === 'number' ? whole : undefined);
@@ -119,8 +119,8 @@ describe('encoding', () => {
     expect(Object.is(decodeIndexValue(encodeIndexValue(-0)), 0)).toBe(true);
   });
 
-  test('the end of a value is found whatever follows', () => {
-    check(value, value, (a, b) => {
+  test('the end of a value is found whatever follows', async () => {
+    await check(value, value, (a, b) => {
       const [x, y] = [encodeIndexValue(a), encodeIndexValue(b)];
       const joined = Buffer.concat([Buffer.of(0xff, 0), x, y, Buffer.alloc(8, 0xff)]);
       expect(encodedValueLength(joined, 2)).toBe(x.length);
@@ -175,8 +175,8 @@ const isSame = (a: Value, b: Value) =>
 describe('ranges', () => {
   test('equal', () => check(value, value, (bound, a) => expectRange(equalRange(bound), a, isSame(a, bound))));
 
-  test.each([true, false])('above and below (inclusive: %s)', (inclusive) => {
-    check(value, value, (bound, a) => {
+  test.each([true, false])('above and below (inclusive: %s)', async (inclusive) => {
+    await check(value, value, (bound, a) => {
       const order = sameOrdered(a, bound) ? compareValues(a, bound) : undefined;
       expectRange(
         rangeAbove(bound, inclusive),
@@ -191,8 +191,8 @@ describe('ranges', () => {
     });
   });
 
-  test('between', () => {
-    fc.assert(
+  test('between', async () => {
+    await fc.assert(
       fc.property(value, value, value, (low, high, a) => {
         const range = intersectRanges(rangeAbove(low, true), rangeBelow(high, true));
         const within =
@@ -208,8 +208,8 @@ describe('ranges', () => {
     );
   });
 
-  test('strings with a prefix, in code units or in code points', () => {
-    fc.assert(
+  test('strings with a prefix, in code units or in code points', async () => {
+    await fc.assert(
       fc.property(text, text, fc.nat(4), (prefix, rest, kept) => {
         for (const a of [rest, prefix + rest, prefix.slice(0, kept) + rest]) {
           expectRange(prefixRange(prefix), a, a.startsWith(prefix));
@@ -223,8 +223,8 @@ describe('ranges', () => {
     expectRange(prefixRange(''), 1, false);
   });
 
-  test('types, all that is defined, and all', () => {
-    check(value, value, (a) => {
+  test('types, all that is defined, and all', async () => {
+    await check(value, value, (a) => {
       for (const type of TYPES) expectRange(typeRange(type), a, typeOf(a) === type);
       expectRange(definedRange(), a, a !== undefined);
       expectRange(allRange(), a, true);

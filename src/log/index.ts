@@ -34,7 +34,7 @@ export {
 export { type BlobStore, createFileBlobStore } from './blob-store.ts';
 export { type DataKeys, isRotationDue, rotateDataKeys, unwrapDataKeys } from './encryption/data-keys.ts';
 export { readKeyFile } from './encryption/key-file.ts';
-export { type Cipher, type EncryptionKeyError, type Keyring, MissingKeyError } from './encryption/keyring.ts';
+export { type Cipher, type EncryptionKeyError, Keyring, MissingKeyError } from './encryption/keyring.ts';
 export { SealedBlobs } from './encryption/sealed-blobs.ts';
 export { SealedEngine, type StreamEncryption } from './encryption/sealed-engine.ts';
 export { TemporaryKey } from './encryption/temporary-key.ts';

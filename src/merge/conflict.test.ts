@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { referenceConflicts } from '../../test/kit/item-reference.ts';
 import { runs } from '../../test/kit/properties.ts';
@@ -516,8 +516,8 @@ const step: fc.Arbitrary<Step> = fc.record({
   which: fc.nat(20),
 });
 
-test('any history: the conflicts are a function of the set of operations', () => {
-  fc.assert(
+test('any history: the conflicts are a function of the set of operations', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), fc.boolean(), (steps, contestsDeletes) => {
       const copies = [1, 2, 3].map((origin) => new Copy(origin, contestsDeletes));
       const all: ItemOperation[] = [];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { exactSum } from './exact-sum.ts';
 
@@ -23,8 +23,8 @@ describe('sums of doubles', () => {
     expect(exactSum(given)[0]).toBe(expected);
   });
 
-  test('are the same in every order and in parts', () => {
-    fc.assert(
+  test('are the same in every order and in parts', async () => {
+    await fc.assert(
       fc.property(terms, fc.nat(), (given, cut) => {
         const place = cut % given.length;
         const whole = exactSum(given);
@@ -34,8 +34,8 @@ describe('sums of doubles', () => {
     );
   });
 
-  test('of two terms equal floating-point addition, rounded once', () => {
-    fc.assert(
+  test('of two terms equal floating-point addition, rounded once', async () => {
+    await fc.assert(
       fc.property(fc.double({ min: -1e300, max: 1e300, noNaN: true }), fc.integer(), (a, b) => {
         expect(exactSum([a, b])[0]).toBe(a + b + 0);
       }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AssertionError, ByteReader, ByteWriter, type Json } from '../base/index.ts';
 import { hybridTime, VersionVector } from '../causality/index.ts';
@@ -73,8 +73,8 @@ const states: fc.Arbitrary<ItemState> = fc.record({
   pending: fc.option(fc.array(edits, { minLength: 1, maxLength: 3 }), { nil: undefined }),
 });
 
-test('an item state survives a round trip, with and without the visible body', () => {
-  fc.assert(
+test('an item state survives a round trip, with and without the visible body', async () => {
+  await fc.assert(
     fc.property(states, fc.boolean(), (state, withoutVisibleBody) => {
       const reader = new ByteReader(encoded(state, withoutVisibleBody));
       const decoded = decodeItemState(reader, withoutVisibleBody ? state.siblings[0]?.body : undefined);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { referenceVisible, withoutSystem } from '../../test/kit/item-reference.ts';
 import { runs } from '../../test/kit/properties.ts';
@@ -66,7 +66,7 @@ test('an append to an inner array is counted as lost if the winner may have move
 });
 
 /** Each turn is a region that pulls, may collect, and then writes. All regions begin without the item. */
-function checkTurns(choice, write, verify) {
+async function checkTurns(choice, write, verify) {
   const turn = fc.tuple(fc.nat(2), fc.nat(2), fc.constantFrom(0, 1, 2, 99, 99), fc.boolean(), choice);
   const property = fc.property(fc.array(turn, { minLength: 3, maxLength: 24, size: 'max' }), (turns) => {
     const [world, ...regions] = rankedWorld();
@@ -83,10 +83,10 @@ function checkTurns(choice, write, verify) {
     for (const region of regions) expect([region.text, isCollectible(region.state)]).toEqual([text, false]);
     verify(regions[0], written);
   });
-  fc.assert(property, { numRuns: runs(1000) });
+  await fc.assert(property, { numRuns: runs(1000) });
 }
 
-test('every append stays in the array that its writer saw, at any depth', () => {
+test('every append stays in the array that its writer saw, at any depth', async () => {
   const nodesOf = (node, path = '') => [
     { ...node, path },
     ...node.l.flatMap((child, at) => nodesOf(child, `${path}/l/${at}`)),
@@ -98,13 +98,13 @@ test('every append stays in the array that its writer saw, at any depth', () => 
     region.patch([add(`${parent.path}/l/-`, { name, l: [] }), set('/rank', rank)]);
     return `${parent.name} ${name}`;
   };
-  checkTurns(fc.tuple(fc.nat(30), fc.nat(3)), append, ({ item }, written) => {
+  await checkTurns(fc.tuple(fc.nat(30), fc.nat(3)), append, ({ item }, written) => {
     const edges = nodesOf(item).flatMap(({ name, l }) => l.map((child) => `${name} ${child.name}`));
     expect(edges.sort()).toEqual(['root first', ...written].sort());
   });
 });
 
-test('creates, patches, replaces and deletes end as the specification says', () => {
+test('creates, patches, replaces and deletes end as the specification says', async () => {
   const verify = ({ item, log }) => {
     const expected = referenceVisible(log.flat());
     expect(item).toEqual(expected && (expected.merged?.item ?? withoutSystem(expected.put)));
@@ -125,5 +125,5 @@ test('creates, patches, replaces and deletes end as the specification says', () 
     else if (kind >= 11 && kind <= 14) region.end({ isExpiry: kind > 11 });
     else region.patch([operations[kind % operations.length], set('/rank', rank)]);
   };
-  checkTurns(fc.tuple(fc.nat(37), fc.nat(3)), write, verify);
+  await checkTurns(fc.tuple(fc.nat(37), fc.nat(3)), write, verify);
 });

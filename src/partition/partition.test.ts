@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { createMemoryStore, MemoryStoreState } from '../../test/kit/memory-store.ts';
 import { runs } from '../../test/kit/properties.ts';
@@ -344,7 +344,7 @@ describe('queries read what writers wrote', () => {
       { weight: 1, arbitrary: fc.constant({ kind: 'restart' as const }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 40 }), async (steps) => {
         const node = await Node.open(1);
         const expected = new Map<string, { id: string; v: number }>();
         for (const one of steps) {

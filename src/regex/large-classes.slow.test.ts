@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test, vi } from 'vitest';
 import { finish } from '../base/index.ts';
 import { compilePattern } from './compiled-pattern.ts';
@@ -16,10 +16,10 @@ const MEMBERS =
   String.raw`\pL \p{Lu} \P{Ll} \p{^Greek} \pN \W \d [:^alpha:] [:upper:] B-Ā \x{100}-\x{2200} t-\x{17f}
   \x{2120}-\x{10410} \101-\x5a \t-\r k \] \- \\ \^ ς 𐐨 -`.split(/\s+/);
 
-test('a large class has the characters that the library gives it', () => {
+test('a large class has the characters that the library gives it', async () => {
   const members = fc.array(fc.constantFrom(...MEMBERS), { minLength: 1, maxLength: 4 });
   const starts = fc.constantFrom('[', '[^', '[]', '[^]');
-  fc.assert(
+  await fc.assert(
     fc.property(starts, members, fc.constantFrom('', 'i'), (start, inside, flags) => {
       const source = `${start}${inside.join('')}]`;
       const outcome = (make) => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RE2JS, RE2JSException } from 're2js';
 import { expect, test } from 'vitest';
 import { estimatedSize, workOfAllClasses } from './pattern-size.ts';
@@ -36,9 +36,9 @@ const pattern = fc.letrec<{ part: string }>((tie) => ({
   ),
 })).part;
 
-test('the estimated size is within a constant factor of the compiled size', () => {
+test('the estimated size is within a constant factor of the compiled size', async () => {
   let largest = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, (source) => {
       let size: number;
       try {

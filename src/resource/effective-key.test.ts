@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { effectivePartitionKey, initialRanges, middleOf, partitionKeyRange } from './effective-key.ts';
 import type { KeyComponent, PartitionKeyDefinition } from './types.ts';
@@ -125,8 +125,8 @@ describe('ranges of keys', () => {
   );
   const holds = (range: { min: string; max: string }, epk: string) => range.min <= epk && epk < range.max;
 
-  test.each([V1, V2])('a point holds its own key and no other: version $version', (definition) => {
-    fc.assert(
+  test.each([V1, V2])('a point holds its own key and no other: version $version', async (definition) => {
+    await fc.assert(
       fc.property(component, component, (a, b) => {
         const range = partitionKeyRange(definition, [a]);
         expect(holds(range, effectivePartitionKey(definition, [a]))).toBe(true);
@@ -135,8 +135,8 @@ describe('ranges of keys', () => {
     );
   });
 
-  test('a prefix holds the keys that start with it and no other', () => {
-    fc.assert(
+  test('a prefix holds the keys that start with it and no other', async () => {
+    await fc.assert(
       fc.property(fc.array(component, { minLength: 3, maxLength: 3 }), component, (key, other) => {
         const definition = hierarchical(3);
         for (const length of [0, 1, 2]) {

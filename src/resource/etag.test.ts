@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatEtag } from './etag.ts';
 
@@ -8,16 +8,16 @@ const source = fc.record({
   time: fc.maxSafeNat(),
 });
 
-test('a quoted GUID', () => {
-  fc.assert(
+test('a quoted GUID', async () => {
+  await fc.assert(
     fc.property(source, (each) => {
       expect(formatEtag(each)).toMatch(/^"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}"$/);
     }),
   );
 });
 
-test('encodes its whole source, so that no two writes share an etag', () => {
-  fc.assert(
+test('encodes its whole source, so that no two writes share an etag', async () => {
+  await fc.assert(
     fc.property(source, (each) => {
       const digits = BigInt(`0x${formatEtag(each).replace(/["-]/g, '')}`);
       const time = Number(digits & ((1n << 64n) - 1n));

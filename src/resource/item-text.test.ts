@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import {
@@ -48,8 +48,8 @@ function spell(members: [string, { name: string; text: string }, string, string,
 }
 
 describe('reading', () => {
-  test('keeps every byte of the user, and drops system properties wherever they stand', () => {
-    fc.assert(
+  test('keeps every byte of the user, and drops system properties wherever they stand', async () => {
+    await fc.assert(
       fc.property(fc.array(member, { maxLength: 8 }), space, fc.nat(8), (members, around, idAt) => {
         members.splice(idAt, 0, ['', { name: 'id', text: '"id"' }, '', '"x"', '']);
         const received = `${around}${spell(members)}${around}`;
@@ -175,8 +175,8 @@ describe('completing', () => {
     });
   });
 
-  test('a complete item that is sent back loses exactly what was appended', () => {
-    fc.assert(
+  test('a complete item that is sent back loses exactly what was appended', async () => {
+    await fc.assert(
       fc.property(fc.array(member, { maxLength: 6 }), (members) => {
         const { text } = read(spell([...members, ['', { name: 'id', text: '"id"' }, '', '"x"', '']]));
         const complete = withSystemProperties(text, system);
@@ -197,9 +197,9 @@ test('the time to live of an item', () => {
   }
 });
 
-test('the end of a long string is found, whatever is escaped in it', () => {
+test('the end of a long string is found, whatever is escaped in it', async () => {
   const unit = fc.constantFrom('"', '\\', '\n', '[', ',', '['.repeat(47), '['.repeat(130), '\\'.repeat(30));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.string({ unit })), (texts) => {
       const { text } = readItem(Buffer.from(JSON.stringify({ texts, _etag: texts.join(''), id: 'a' })));
       expect(text.toString()).toBe(JSON.stringify({ texts, id: 'a' }));

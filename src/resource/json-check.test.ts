@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { spelledObject } from '../../test/kit/json-spellings.ts';
 import { runs } from '../../test/kit/properties.ts';
@@ -25,10 +25,10 @@ function isParsed(text: Buffer): boolean {
   }
 }
 
-test('mutated JSON is accepted exactly when JSON.parse accepts it', () => {
+test('mutated JSON is accepted exactly when JSON.parse accepts it', async () => {
   const byte = fc.oneof(fc.constantFrom(...Buffer.from('{}[]",:\\ -+.0123eEutn\0\n\v\x1f\x7f')), fc.nat(255));
   const edit = fc.tuple(fc.nat(), fc.nat(2), fc.array(byte, { maxLength: 2 }));
-  fc.assert(
+  await fc.assert(
     fc.property(spelledObject, fc.array(edit, { maxLength: 12 }), (whole, edits) => {
       expect(isTaken(Buffer.from(whole))).toBe(true);
       for (const [place, removed, added] of edits) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   childRid,
@@ -17,8 +17,8 @@ const number24 = fc.integer({ min: 1, max: 2 ** 24 - 1 });
 const number31 = fc.integer({ min: 1, max: 2 ** 31 - 1 });
 
 describe('rids', () => {
-  test('have the published lengths and marks, and are read back', () => {
-    fc.assert(
+  test('have the published lengths and marks, and are read back', async () => {
+    await fc.assert(
       fc.property(number24, number31, fc.maxSafeNat(), fc.nat(500), (d, c, n, p) => {
         const database = databaseRid(d);
         const container = containerRid(database, c);

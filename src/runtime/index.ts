@@ -84,7 +84,7 @@ export { createNodeRuntime } from './node-runtime.ts';
 export { type Child, onParentGone, readFirstInputLine, startChild } from './process/child-process.ts';
 export { BLOCKING_COMPRESSION, type Compression } from './process/compression.ts';
 export { startJobThread } from './process/job-thread.ts';
-export { type Job, type JobContext, type JobOrder, type JobThread, runJob } from './process/jobs.ts';
+export { type Job, type JobContext, type JobOrder, runJob } from './process/jobs.ts';
 export { containerMemoryLimit, guardMemory } from './process/memory-guard.ts';
 export { cachedFilesMax } from './process/open-files.ts';
 export {
@@ -109,7 +109,7 @@ export {
   compileWasm,
   type WasmModule,
 } from './process/wasm.ts';
-export { type Cancel, type Runtime, sleep } from './runtime.ts';
+export { type Cancel, type JobThread, type Runtime, sleep } from './runtime.ts';
 export type { CertificateWithKey } from './tls/certificates.ts';
 export { createClusterCertificate } from './tls/cluster-certificates.ts';
 export {

@@ -1,6 +1,5 @@
 import type { SliceQueue } from './clock/slice-queue.ts';
 import type { Compression } from './process/compression.ts';
-import type { JobThread } from './process/jobs.ts';
 
 /** Cancels a scheduled task. Calling it again, or after the task ran, has no effect. */
 export type Cancel = () => void;
@@ -30,6 +29,18 @@ export interface Runtime {
   readonly compression?: Compression | undefined;
   /** Without it, jobs run on the event loop: see `runJob`. */
   readonly jobThread?: JobThread | undefined;
+}
+
+export interface JobRequest {
+  readonly name: string;
+  readonly input: unknown;
+  /** The thread gives the job up soon after this turns false. */
+  readonly isWanted: () => boolean;
+}
+
+export interface JobThread {
+  /** Undefined if the job did not succeed there. The thread then no longer touches the job's files. */
+  attempt(request: JobRequest): Promise<{ readonly output: unknown } | undefined>;
 }
 
 /** Resolves no sooner than `delayMs` from now. */

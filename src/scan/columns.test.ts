@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { RowMemo } from './columns.ts';
 
-test('a memo of any size returns only results of rows with the same values', () => {
+test('a memo of any size returns only results of rows with the same values', async () => {
   const rows = fc.array(fc.tuple(fc.nat(4), fc.nat(4)), { minLength: 40, maxLength: 80 });
   const property = fc.property(rows, fc.integer({ min: 1, max: 30 }), (pairs, slots) => {
     const column = (at) => ({
@@ -17,5 +17,5 @@ test('a memo of any size returns only results of rows with the same values', () 
       expect(memo.get(row)).toBe(pair);
     }
   });
-  fc.assert(property, { seed: 51, numRuns: 40 });
+  await fc.assert(property, { seed: 51, numRuns: 40 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../test/kit/properties.ts';
 import { NAMES, SCALARS, spelledMembers, TEXTS } from '../../test/kit/sieve-cases.ts';
@@ -43,8 +43,8 @@ const combined = (terms) =>
     fc.record({ kind: fc.constantFrom('and', 'or'), terms: fc.array(terms, { maxLength: 3 }) }),
   );
 
-test('a sieve passes every item that matches, and rejects most others', () => {
-  const texts = fc.sample(spelledMembers(), runs(2_400)).map((members) => `{${members}}`);
+test('a sieve passes every item that matches, and rejects most others', async () => {
+  const texts = (await fc.sample(spelledMembers(), runs(2_400))).map((members) => `{${members}}`);
   const items = texts.map((text) => JSON.parse(text));
   const groups = texts.flatMap((_, at) => (at % 30 === 0 ? [texts.slice(at, at + 30)] : []));
   const filler = fc.constantFrom('', '"a":', '\\u0061', 'x'.repeat(1_100));
@@ -64,19 +64,19 @@ test('a sieve passes every item that matches, and rejects most others', () => {
       if (bytes > 0 && (isMatch || bytes !== Buffer.byteLength(texts[at]))) throw new Error(texts[at]);
     }
   });
-  fc.assert(property, { numRuns: runs(2_400) });
+  await fc.assert(property, { numRuns: runs(2_400) });
   expect(counts.matches).toBeGreaterThan(texts.length);
   expect(counts.rejected).toBeGreaterThan(0.7 * counts.others);
 });
 
-test('a number passes as a bound of itself, however many digits it has', () => {
+test('a number passes as a bound of itself, however many digits it has', async () => {
   const digits = fc.stringMatching(/^-?[1-9]\d{0,19}(\.\d{1,17})?$/);
   const doubles = fc.double({ noNaN: true, noDefaultInfinity: true }).map(String);
   const property = fc.property(fc.oneof(digits, doubles), (text) => {
     const sieve = sieveOf({ kind: 'equals', path: ['n'], value: Number(text) });
     expect(sift(sieve, [`{"n":${text}}`, '{"n":"1"}'])).toEqual([0, 9]);
   });
-  fc.assert(property, { numRuns: runs(2_000) });
+  await fc.assert(property, { numRuns: runs(2_000) });
 });
 
 test('what lies between the texts passes none of them', () => {

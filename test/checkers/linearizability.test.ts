@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { COMPARE_AND_SET, type CompareAndSet, checkLinearizable } from './linearizability.ts';
 import { linearizabilityViolation, type RegisterOperation } from './register-history.ts';
@@ -39,11 +39,11 @@ describe('compare-and-set', () => {
   });
 });
 
-test('the search through all orders and the zones of registers agree', () => {
+test('the search through all orders and the zones of registers agree', async () => {
   const span = fc.tuple(fc.integer({ min: 0, max: 12 }), fc.integer({ min: 0, max: 5 }));
   const operation = fc.tuple(fc.constantFrom('read', 'write'), fc.integer({ min: 0, max: 3 }), span);
   let violations = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(operation, { maxLength: 9 }), (drawn) => {
       const written = new Set<number>();
       const operations = drawn.flatMap(([kind, number, [startMs, length]]): RegisterOperation[] => {

@@ -4,7 +4,7 @@ import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { connectionTo, orrery, startCopy } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
@@ -164,7 +164,10 @@ const cells = (place, server = source) =>
   );
 
 test('any documents return from JSON, as the MongoDB API shows them', async () => {
-  const all = samples(fc.record({ a: bson, id: bson, ttl: bson })).map((fields, _id) => ({ _id, ...fields }));
+  const all = (await samples(fc.record({ a: bson, id: bson, ttl: bson }))).map((fields, _id) => ({
+    _id,
+    ...fields,
+  }));
   all.push({ _id: 'a', n: { $numberLong: '9007199254740993' } });
   await source.say('mongo', 'm/any', JSON.stringify({ insert: 'any', documents: all }));
   expect(await expectReturn('m/any', documents)).toContain(
@@ -189,7 +192,7 @@ test('any entities return from JSON, and CSV gives entities', async () => {
     'PartitionKey,RowKey,t,t@type\np,r,2024-03-05 10:00:00+0100,DateTime\n',
   );
   expect((await entities('TablesDB/times'))[0]).toContain('"t":"2024-03-05T09:00:00.0000000Z"');
-  const lines = samples(edm).map((value, at) =>
+  const lines = (await samples(edm)).map((value, at) =>
     JSON.stringify({ PartitionKey: 'p', RowKey: `${at || ''}`, id: at, ...value }),
   );
   await source.say('table', 'TablesDB/any', lines.join('\n'), { write: 'insert' });
@@ -208,7 +211,7 @@ test('any rows return from JSON, and from the CSV of cqlsh', async () => {
   await cql(
     `CREATE TABLE any (k int, n int, s text static, ${Object.keys(CQL).map((type, at) => `c${at} ${type}`)}, PRIMARY KEY (k, n))`,
   );
-  for (const [n, values] of samples(fc.tuple(...Object.values(CQL)), 40).entries())
+  for (const [n, values] of (await samples(fc.tuple(...Object.values(CQL)), 40)).entries())
     await cql(`INSERT INTO any (k, n, ${columns}) VALUES (${n % 4}, ${n}, ${values})`);
   await cql("UPDATE any SET s = 'shared' WHERE k IN (1, 9)");
   await expectReturn('k/any', cells);
@@ -226,11 +229,13 @@ test('any rows return from JSON, and from the CSV of cqlsh', async () => {
 test('any graph returns from JSON, with number types and meta-properties', async () => {
   const edge =
     '{"id":"e","label":"knows","outV":"0","inV":"1","properties":{"w":{"value":5,"type":"Int64"}}}';
-  const vertices = samples(
-    fc.record({
-      a: text,
-      b: fc.array(fc.oneof(finite, fc.boolean(), fc.array(text)), { minLength: 1, maxLength: 3 }),
-    }),
+  const vertices = (
+    await samples(
+      fc.record({
+        a: text,
+        b: fc.array(fc.oneof(finite, fc.boolean(), fc.array(text)), { minLength: 1, maxLength: 3 }),
+      }),
+    )
   ).map((properties, id) =>
     JSON.stringify({ id, label: 'v', properties: { pk: `p${id % 3}`, ...properties } }),
   );

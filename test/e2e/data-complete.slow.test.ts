@@ -5,7 +5,7 @@ import { createServer, request } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import { orrery } from './kit/copy-accounts.ts';
 import { ServerProcess } from './kit/server-process.ts';
@@ -164,7 +164,7 @@ test.each(Object.keys(APIS))(
   'generated items of %s return from every format, with their types',
   async (api) => {
     const [flags, rows] = APIS[api];
-    const lines = fc.sample(rows, { seed: 1, numRuns: 80 }).map((row, at) => row(at));
+    const lines = (await fc.sample(rows, { seed: 1, numRuns: 80 })).map((row, at) => row(at));
     const loaded = await load(api, 'any', lines, ...flags);
     expect(loaded.code, loaded.stderr).toBe(0);
     const original = await stored(api, 'any');

@@ -5,16 +5,7 @@ import { ownServers } from './kit/own-servers.ts';
 import { LAUNCH, ServerProcess } from './kit/server-process.ts';
 
 const { V8_FLAGS, restartWithFlags } = createRequire(LAUNCH)('./server-launcher.cjs');
-const read = (path) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
 const own = ownServers();
-
-test('the npm scripts, the image and the systemd unit have the flags of the launcher', () => {
-  const { scripts } = JSON.parse(read('package.json'));
-  for (const script of [scripts.start, scripts.orrery]) expect(script).toContain(V8_FLAGS.join(' '));
-  const allowed = V8_FLAGS.filter((flag) => process.allowedNodeEnvironmentFlags.has(flag));
-  for (const path of ['Dockerfile', 'deploy/systemd/orrery-node.service'])
-    expect(read(path)).toContain(allowed.join(' '));
-});
 
 test('a process restarts once, with the flags that its caller has not set', () => {
   const execve = vi.fn();

@@ -1,5 +1,5 @@
 /** JSON as clients may spell it: names that come twice, needless escapes, odd numbers, white space. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const space = fc.constantFrom('', '', '', ' ', '\n\t ', '\r');
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** A document, and updates of it with every operator. Values are extended JSON. */
 export const START_DOCUMENT = {

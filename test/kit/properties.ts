@@ -5,7 +5,7 @@
  *
  *   ORRERY_PROPERTY_SEED=random ORRERY_PROPERTY_RUNS=100 npx vitest run --project unit src/merge
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const DEFAULT_SEED = 20_261_123;
 const DEFAULT_FACTOR = 0.25;

@@ -1,5 +1,5 @@
 /** Items whose few names and values meet often, in every spelling that JSON allows. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export const NAMES = ['a', 'b', 'ab', 'a b', 'ttl', 'x~', 'é', 'a/b', 'a'.repeat(20)];
 export const TEXTS = [

@@ -1,7 +1,7 @@
 // Sends the same random Table requests to Orrery and Azurite, and compares the responses.
 // Usage: npm run test:external azurite -- [--seed N] [--requests N]
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { start } from '../../../dist/cli/library.js';
 import { withTableTargets } from '../../harness/table-servers.mjs';
 
@@ -143,7 +143,7 @@ await withTableTargets(startOrrery, async (targets) => {
   for (const { client } of targets) await client('POST', '/Tables', { TableName: 'same' });
   let differences = 0;
   const agreed = { entities: 0 };
-  for (const one of fc.sample(request, {
+  for (const one of await fc.sample(request, {
     seed: Number(values.seed),
     numRuns: Number(values.requests),
     unbiased: true,

@@ -122,13 +122,13 @@ test('the provider and the commands edit the same users', async () => {
   const api = managementClient(server).mongoDBResources;
   const account = ['orrery', 'orrery'];
   const privileges = [{ resource: { db: 'arm', collection: 'c' }, actions: ['find'] }];
-  await api.beginCreateUpdateMongoRoleDefinitionAndWait('arm.Reader', ...account, {
+  await api.beginCreateUpdateMongoRoleDefinitionAndWait(...account, 'arm.Reader', {
     roleName: 'Reader',
     databaseName: 'arm',
     privileges,
   });
   const put = (role) =>
-    api.beginCreateUpdateMongoUserDefinitionAndWait('arm.Ann', ...account, {
+    api.beginCreateUpdateMongoUserDefinitionAndWait(...account, 'arm.Ann', {
       userName: 'Ann',
       password: 'p',
       databaseName: 'arm',
@@ -139,9 +139,9 @@ test('the provider and the commands edit the same users', async () => {
   const expectRead = (code) => expect.poll(() => readBy(signIn('Ann', 'arm')), POLL).toBe(code);
   await expectRead(undefined);
   await root.db('arm').command({ dropRole: 'Reader' });
-  expect(await api.getMongoUserDefinition('arm.Ann', ...account)).toMatchObject({ password: '', roles: [] });
+  expect(await api.getMongoUserDefinition(...account, 'arm.Ann')).toMatchObject({ password: '', roles: [] });
   await expectRead(13);
-  await api.beginDeleteMongoUserDefinitionAndWait('arm.Ann', ...account);
+  await api.beginDeleteMongoUserDefinitionAndWait(...account, 'arm.Ann');
   await expectRead(18);
 });
 

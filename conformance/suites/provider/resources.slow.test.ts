@@ -142,7 +142,7 @@ test('a token of the development issuer has the rights of its role, with keys di
   const granted = await (
     await fetch(`${server.management}/adfs/oauth2/token`, { method: 'POST', body })
   ).json();
-  await arm.sqlResources.beginCreateUpdateSqlRoleAssignmentAndWait('a1', ...A, {
+  await arm.sqlResources.beginCreateUpdateSqlRoleAssignmentAndWait(...A, 'a1', {
     roleDefinitionId: '00000000-0000-0000-0000-000000000002',
     principalId: 'app',
     scope: `${server.process.resourceId}/dbs/d`,

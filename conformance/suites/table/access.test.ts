@@ -31,8 +31,8 @@ function clientsWith(token) {
 async function signIn(principalId, role?, scope = '') {
   if (role !== undefined)
     await managementClient(server.process).sqlResources.beginCreateUpdateSqlRoleAssignmentAndWait(
-      principalId,
       ...ACCOUNT,
+      principalId,
       {
         roleDefinitionId: `00000000-0000-0000-0000-00000000000${role === 'reader' ? 1 : 2}`,
         principalId,

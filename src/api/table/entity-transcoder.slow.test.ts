@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { spelledObject } from '../../../test/kit/json-spellings.ts';
 import { runs } from '../../../test/kit/properties.ts';
@@ -70,17 +70,17 @@ function expectSameMembers(writer, item) {
   );
 }
 
-test('an entity of this API is transcoded, to the bytes of its parsed form', () => {
+test('an entity of this API is transcoded, to the bytes of its parsed form', async () => {
   const properties = fc.array(fc.tuple(fc.constantFrom(...NAMES).map(storedName), value));
   const property = fc.property(writer, key, properties, etag, (writer, key, properties, etag) => {
     const item = complete(itemBody(key, Object.fromEntries(properties)), etag);
     expect(isTranscoded(item)).toBe(true);
     expectSameMembers(writer, item);
   });
-  fc.assert(property, { numRuns: runs(3000) });
+  await fc.assert(property, { numRuns: runs(3000) });
 });
 
-test('an item that the NoSQL API wrote is shown as it is parsed', () => {
+test('an item that the NoSQL API wrote is shown as it is parsed', async () => {
   const odd = fc.constantFrom(
     ...['1.50', '-0', '1E2', '2147483648', 'null', 'true', '"5"', '"\\/"', '"\\u0041"', '"\\ud800"', '[]'],
     ...[' 1', '"99999999999999999999"', '"09999999999999999999"'],
@@ -102,5 +102,5 @@ test('an item that the NoSQL API wrote is shown as it is parsed', () => {
     const own = members.map(([name, json]) => `,"${name}":${['id', '$pk'].includes(name) ? '"k"' : json}`);
     expectSameMembers(writer, complete(`{"id":"r","$pk":"p","$id":"r"${own.join('')}}`, etag));
   });
-  fc.assert(property, { numRuns: runs(6000) });
+  await fc.assert(property, { numRuns: runs(6000) });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { spelledObject } from '../../../test/kit/json-spellings.ts';
 import { runs } from '../../../test/kit/properties.ts';
@@ -111,7 +111,7 @@ describe('the kernel, the scalar search and JSON.parse agree', () => {
     expect(expectSame([text], [Array(17).fill('a')])).toBe(1);
   });
 
-  test('on random texts', () => {
+  test('on random texts', async () => {
     const names = fc.constantFrom('a', 'b', 'c', 'ab', 'é', '', '"', '\\', '0', '__proto__', '\ud800');
     const paths = fc.array(fc.array(names, { minLength: 1, maxLength: 3 }), { maxLength: 6 });
     // Most generated texts have a name with an escape, which the kernel would not search.
@@ -122,7 +122,7 @@ describe('the kernel, the scalar search and JSON.parse agree', () => {
     const check = (some, wanted) => {
       searched += expectSame(some, wanted);
     };
-    fc.assert(fc.property(texts, paths, check), { numRuns: runs(1_000) });
+    await fc.assert(fc.property(texts, paths, check), { numRuns: runs(1_000) });
     expect(searched).toBeGreaterThan(runs(1_000));
   });
 

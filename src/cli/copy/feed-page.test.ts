@@ -1,16 +1,16 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PageReader } from './feed-page.ts';
 
 const reader = new PageReader({ paths: ['/é/key'], kind: 'Hash', version: 2 });
 
-test('an item loses what the server added, wherever that stands, and nothing else', () => {
+test('an item loses what the server added, wherever that stands, and nothing else', async () => {
   const properties = fc.dictionary(
     fc.string().map((name) => `p${name}`),
     fc.jsonValue({ maxDepth: 2 }),
   );
   const parts = fc.array(fc.tuple(fc.string(), properties, properties), { maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(parts, fc.nat(2), (items, indent) => {
       const own = items.map(([id, before, after]) => ({ id, ...before, é: { key: id }, ...after }));
       const Documents = items.map(([id, before, after], _lsn) => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { openText } from '../files/item-rows.ts';
 import { jsonValues, rowsOfPage } from '../files/json-values.ts';
@@ -86,8 +86,8 @@ test('generated ids are distinct, and the same at every import', () => {
   expect(read('csv', 'a,b\n1,2\n1,2\n')).toEqual(items);
 });
 
-test('an array is cut into its elements wherever the chunks end', () => {
-  fc.assert(
+test('an array is cut into its elements wherever the chunks end', async () => {
+  await fc.assert(
     fc.property(fc.array(fc.jsonValue()), fc.nat(2), fc.nat(200), (values, indent, cut) => {
       const json = JSON.stringify(values, null, indent);
       const found = jsonValues([json.slice(0, cut), json.slice(cut)]);

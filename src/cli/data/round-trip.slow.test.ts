@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { parse as parseCsv } from 'csv-parse/sync';
 import Decimal from 'decimal.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parse } from 'lossless-json';
 import { afterAll, expect, test } from 'vitest';
 import { openText } from '../files/item-rows.ts';
@@ -100,7 +100,7 @@ test.each(['json', 'jsonl', 'csv', 'tsv'])(
   'what imports comes back equal from an export as %s, or the export refuses it',
   async (extension) => {
     const [format, delimiter] = extension === 'tsv' ? ['csv', '\t'] : [extension, ','];
-    const property = fc.asyncProperty(fc.oneof(jsonFile, csvFile), async ([kind, content]) => {
+    const property = fc.property(fc.oneof(jsonFile, csvFile), async ([kind, content]) => {
       const stored = imported(kind, content);
       // Another client may have stored the item with line breaks.
       const page = `{"Documents":[${stored.map((item) => `{\n${item.slice(1, -1)}${SYSTEM}`)}],"_count":1}`;

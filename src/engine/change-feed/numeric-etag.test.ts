@@ -1,8 +1,8 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { COUNT_LIMIT, formatNumericEtag, parseNumericEtag, SOURCE_LIMIT, TAG_LIMIT } from './numeric-etag.ts';
 
-test('an ETag is a 64-bit integer, keeps its fields, and never overstates the secured writes', () => {
+test('an ETag is a 64-bit integer, keeps its fields, and never overstates the secured writes', async () => {
   const etags = fc.record({
     count: fc.oneof(fc.nat(100), fc.integer({ min: 0, max: COUNT_LIMIT - 1 })),
     tag: fc.oneof(fc.constant(0), fc.integer({ min: 1 - TAG_LIMIT, max: TAG_LIMIT - 1 })),
@@ -20,5 +20,5 @@ test('an ETag is a 64-bit integer, keeps its fields, and never overstates the se
     expect(fields.count - parsed.secured).toBeLessThanOrEqual(8 * unsecured);
     expect(parseNumericEtag(formatNumericEtag(parsed))).toEqual(parsed);
   });
-  fc.assert(property, { numRuns: 300, seed: 1 });
+  await fc.assert(property, { numRuns: 300, seed: 1 });
 });

@@ -148,8 +148,8 @@ export class RegionQuorums {
   }
 
   /**
-   * A quorum also has the entries that a takeover cancels. So what a read has shown holds only if no fence was
-   * set since it began. Waits for a takeover that still runs. @throws QuorumError `RequestTimeout`
+   * A quorum also has the entries that a takeover cancels. So what a read has shown holds only if no fence
+   * was set since it began. Waits for a takeover that still runs. @throws QuorumError `RequestTimeout`
    */
   async hasNoFenceSince(generation: number, { size, timeoutMs }: Quorum): Promise<boolean> {
     const { runtime, engine, operationTimeoutMs } = this.#options;

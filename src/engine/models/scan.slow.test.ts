@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { EngineDeployment, type EngineRegion } from '../../../test/kit/engine-deployment.ts';
 import { effectivePartitionKey } from '../../resource/index.ts';
@@ -73,7 +73,9 @@ beforeAll(async () => {
     compositeIndexes: [composite('ascending'), composite('descending')],
   };
   await deployment.makeContainer({ indexingPolicy }, 12_000);
-  await Promise.all(fc.sample(fields, { seed: 1, numRuns: 900 }).map((content, n) => write(n, content)));
+  await Promise.all(
+    (await fc.sample(fields, { seed: 1, numRuns: 900 })).map((content, n) => write(n, content)),
+  );
   await region.host.drain();
 });
 afterAll(() => deployment.close());
@@ -95,7 +97,7 @@ const idsOf = (items) => items.map(({ id }) => id);
 /** Each run first changes some items, so that scans meet both stored and dirty ones. */
 function forRandomScans(orders, check) {
   const changes = fc.array(fc.tuple(fc.nat(950), fc.option(fields, { nil: undefined })), { maxLength: 4 });
-  const property = fc.asyncProperty(requests, orders, changes, async (request, order, writes) => {
+  const property = fc.property(requests, orders, changes, async (request, order, writes) => {
     for (const [n, content] of writes) await write(n, content);
     const inScope = [...stored.values()].filter(({ pk }) => (request.partitionKey?.[0] ?? pk) === pk);
     await check({ ...request, order }, inScope.filter(filterPredicate(request.filter)));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { TermList } from '../term-list.ts';
 import { TermTable } from './term-table.ts';
@@ -17,9 +17,9 @@ function check(texts: readonly (readonly string[])[]): void {
   expect(numbers.map((number) => table.terms.textOf(number))).toEqual(texts.flat());
 }
 
-test('equal terms get the same number, and different terms different ones', () => {
+test('equal terms get the same number, and different terms different ones', async () => {
   const term = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff', 'long'.repeat(20)), maxLength: 6 });
-  fc.assert(fc.property(fc.array(fc.array(term), { minLength: 30 }), check));
+  await fc.assert(fc.property(fc.array(fc.array(term), { minLength: 30 }), check));
 });
 
 test('terms with colliding hashes get different numbers', () => {

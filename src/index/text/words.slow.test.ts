@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { PIECE, WORD_LENGTH_MAX, wordsByPieces } from './words.ts';
@@ -109,8 +109,8 @@ const run = fc
 const texts = fc.array(fc.oneof({ weight: 9, arbitrary: stretch }, run), { maxLength: 40 });
 
 describe('a text read in pieces', () => {
-  test('has the same words as when it is read whole', () => {
-    fc.assert(
+  test('has the same words as when it is read whole', async () => {
+    await fc.assert(
       fc.property(texts, fc.integer({ min: 48, max: 80 }), (parts, length) => {
         const text = parts.join('');
         expect(beginnings(wordsByPieces(text, length))).toEqual(beginnings(wordsByPieces(text, text.length)));

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { VectorCodec } from './vector-codec.ts';
 import { VectorSet } from './vector-set.ts';
@@ -37,14 +37,14 @@ const KINDS = Object.keys(ELEMENTS).flatMap((dataType) =>
   ['cosine', 'dotproduct', 'euclidean'].map((distanceFunction) => ({ dataType, distanceFunction })),
 );
 
-test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', (kind) => {
+test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', async (kind) => {
   const triples = fc.integer({ min: 1, max: 70 }).chain((length) => {
     const vectorOf = (element) =>
       fc.array(element, { minLength: length, maxLength: length }).filter((all) => all.some((x) => x !== 0));
     const stored = vectorOf(ELEMENTS[kind.dataType]);
     return fc.tuple(stored, stored, vectorOf(FLOATS.map((x) => x / 3)));
   });
-  fc.assert(
+  await fc.assert(
     fc.property(triples, ([a, b, sought]) => {
       const set = setOf({ ...kind, dimensions: a.length });
       const [first, second, query] = [set.put(a), set.put(b), set.query(sought)];
@@ -55,19 +55,24 @@ test.each(KINDS)('SIMD and scalar $distanceFunction agree on $dataType', (kind) 
   );
 });
 
-test.each(['cosine', 'dotproduct', 'euclidean'])('a quantized %s distance is within its margin', (name) => {
-  const element = fc.integer({ min: -1e6, max: 1e6 }).map((n) => (n + 0.5) / 1e3);
-  const vector = fc.array(element, { minLength: 131, maxLength: 131 });
-  const set = setOf({ dimensions: 131, dataType: 'float32', distanceFunction: name, indexType: 'diskANN' });
-  fc.assert(
-    fc.property(vector, vector, (a, b) => {
-      const [slot, score] = [set.put(a), vectorScore(a, b, name)];
-      const distance = set.distanceTo(set.query(b), slot);
-      const exact = { cosine: 2 - 2 * score, dotproduct: -score, euclidean: score ** 2 }[name];
-      expect(Math.abs(distance - exact)).toBeLessThanOrEqual(set.marginOf(slot, distance, true) * 1.000_001);
-    }),
-  );
-});
+test.each(['cosine', 'dotproduct', 'euclidean'])(
+  'a quantized %s distance is within its margin',
+  async (name) => {
+    const element = fc.integer({ min: -1e6, max: 1e6 }).map((n) => (n + 0.5) / 1e3);
+    const vector = fc.array(element, { minLength: 131, maxLength: 131 });
+    const set = setOf({ dimensions: 131, dataType: 'float32', distanceFunction: name, indexType: 'diskANN' });
+    await fc.assert(
+      fc.property(vector, vector, (a, b) => {
+        const [slot, score] = [set.put(a), vectorScore(a, b, name)];
+        const distance = set.distanceTo(set.query(b), slot);
+        const exact = { cosine: 2 - 2 * score, dotproduct: -score, euclidean: score ** 2 }[name];
+        expect(Math.abs(distance - exact)).toBeLessThanOrEqual(
+          set.marginOf(slot, distance, true) * 1.000_001,
+        );
+      }),
+    );
+  },
+);
 
 test('distances stay right when memory grows and when the slot of the probe is reused', () => {
   const set = setOf({ dimensions: 4_095, dataType: 'float32', distanceFunction: 'euclidean' });

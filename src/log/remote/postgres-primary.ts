@@ -35,7 +35,7 @@ export interface Statement {
   readonly text: string;
 }
 
-/** Whether the server was asked to stop. The death of its postmaster has this code too, in another routine. */
+/** Whether the server was asked to stop. Its postmaster's death has this code too, in another routine. */
 function isPlannedStop(error: unknown): boolean {
   const { code, routine } = error as Partial<pg.DatabaseError>;
   return code === ADMIN_SHUTDOWN && (routine === 'ProcessInterrupts' || routine === 'SyncRepWaitForLSN');

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { serialPatch } from '../../../test/kit/replay-reference.ts';
@@ -48,7 +48,7 @@ function serialOutcome(patches) {
   return JSON.stringify(patches.reduce(run, START));
 }
 
-test('in every order of delivery, concurrent patches end as the serial run', () => {
+test('in every order of delivery, concurrent patches end as the serial run', async () => {
   // An index follows its element: see elements/tracker.slow.test.ts.
   const patch = patchOf(operation.filter(({ op, path }) => op === 'add' || path !== '/list/0'));
   const writes = fc.array(fc.tuple(fc.nat(2), patch), { minLength: 2, maxLength: 5 });
@@ -68,7 +68,7 @@ test('in every order of delivery, concurrent patches end as the serial run', () 
       expect(JSON.stringify(reader.item)).toBe(expected);
     }
   });
-  fc.assert(property, { numRuns: runs(2000) });
+  await fc.assert(property, { numRuns: runs(2000) });
 });
 
 const region = fc.nat(2);
@@ -128,7 +128,7 @@ function play(world, { kind, at, ...action }) {
 
 test.each(['replay', 'path'])(
   'by %s, the visible bytes depend on the set of writes, and not on their order or on collection',
-  (rule) => {
+  async (rule) => {
     const property = fc.property(
       fc.array(action, { minLength: 5, maxLength: 40, size: 'max' }),
       (actions) => {
@@ -148,11 +148,11 @@ test.each(['replay', 'path'])(
         }
       },
     );
-    fc.assert(property, { numRuns: runs(2000) });
+    await fc.assert(property, { numRuns: runs(2000) });
   },
 );
 
-test('no increment is lost, whatever is delivered, collected or replaced around it', () => {
+test('no increment is lost, whatever is delivered, collected or replaced around it', async () => {
   const counting = action.filter(({ kind, isNew }) => kind !== 'end' && kind !== 'upsert' && !isNew);
   const property = fc.property(
     fc.array(counting, { minLength: 5, maxLength: 40, size: 'max' }),
@@ -172,10 +172,10 @@ test('no increment is lost, whatever is delivered, collected or replaced around 
       for (const region of world.regions) expect(region.item.n).toBe(count);
     },
   );
-  fc.assert(property, { numRuns: runs(400) });
+  await fc.assert(property, { numRuns: runs(400) });
 });
 
-test('increments and resets end as the serial run, however many increments share a run', () => {
+test('increments and resets end as the serial run, however many increments share a run', async () => {
   const counting = action.filter(({ kind }) => ['patch', 'pull', 'collect', 'heal'].includes(kind));
   const actions = fc.array(fc.tuple(counting, fc.nat(4)), { minLength: 5, maxLength: 30, size: 'max' });
   const property = fc.property(actions, (actions) => {
@@ -194,7 +194,7 @@ test('increments and resets end as the serial run, however many increments share
     world.heal();
     for (const region of world.regions) expect([region.item.n, region.discards]).toEqual([n, []]);
   });
-  fc.assert(property, { numRuns: runs(600) });
+  await fc.assert(property, { numRuns: runs(600) });
 });
 
 test('beyond the bound of a trail, an increment that cannot be ordered against a reset stays', () => {
@@ -212,7 +212,7 @@ test('beyond the bound of a trail, an increment that cannot be ordered against a
   expect([a.item, b.item]).toEqual([{ n: 105 }, { n: 105 }]);
 });
 
-test('by path, every append stays once, in the order of the times, whatever the ranks', () => {
+test('by path, every append stays once, in the order of the times, whatever the ranks', async () => {
   const appending = action.filter(({ kind }) => ['patch', 'pull', 'collect', 'heal'].includes(kind));
   const actions = fc.array(fc.tuple(appending, small), { minLength: 5, maxLength: 40, size: 'max' });
   const property = fc.property(actions, (actions) => {
@@ -235,7 +235,7 @@ test('by path, every append stays once, in the order of the times, whatever the 
     world.heal();
     for (const region of world.regions) expect(region.item.list).toEqual(list);
   });
-  fc.assert(property, { numRuns: runs(1000) });
+  await fc.assert(property, { numRuns: runs(1000) });
 });
 
 test('an update that changes nothing renews no item, and revokes no expiry', () => {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Claim, losingClaims } from './unique-claims.ts';
 
@@ -53,27 +53,27 @@ function componentsOf(all: readonly Claim[]): Claim[][] {
 }
 
 describe('the set of losing claims', () => {
-  test('matches the reference implementation', () => {
-    fc.assert(
+  test('matches the reference implementation', async () => {
+    await fc.assert(
       fc.property(claims, (all) => {
         expect(losingClaims(all)).toEqual(reference(all));
       }),
     );
   });
 
-  test('does not depend on the order of the claims', () => {
+  test('does not depend on the order of the claims', async () => {
     const ordered = claims.chain((all) =>
       fc.tuple(fc.constant(all), fc.shuffledSubarray([...all], { minLength: all.length })),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(ordered, ([all, shuffled]) => {
         expect(losingClaims(shuffled)).toEqual(losingClaims(all));
       }),
     );
   });
 
-  test('is the union of the losers of the groups that share no value', () => {
-    fc.assert(
+  test('is the union of the losers of the groups that share no value', async () => {
+    await fc.assert(
       fc.property(claims, (all) => {
         const parts = componentsOf(all).flatMap((part) => [...losingClaims(part)]);
         expect(losingClaims(all)).toEqual(new Set(parts));
@@ -81,8 +81,8 @@ describe('the set of losing claims', () => {
     );
   });
 
-  test('leaves each value to at most one winner, and every loser shares a value with a winner', () => {
-    fc.assert(
+  test('leaves each value to at most one winner, and every loser shares a value with a winner', async () => {
+    await fc.assert(
       fc.property(claims, (all) => {
         const losing = losingClaims(all);
         const taken = all.filter(({ key }) => !losing.has(key)).flatMap(({ values }) => values);

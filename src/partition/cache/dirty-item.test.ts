@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type DirtyItem, DirtyItems } from './dirty-item.ts';
 import type { HeldItem } from './held-item.ts';
@@ -15,9 +15,9 @@ function version(n: number, lsn: number): HeldItem {
 
 const textOf = (item: HeldItem | undefined) => item?.visible?.body.toString();
 
-test('lists and flush batches keep their versions while the memory is reused', () => {
+test('lists and flush batches keep their versions while the memory is reused', async () => {
   const step = fc.constantFrom<(number | 'feed' | 'list')[]>(0, 0, 0, 1, 1, 2, 'feed', 'feed', 'list');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 150, maxLength: 150 }), (steps) => {
       const cache = new ItemCache(CACHE_BYTES).forPartition();
       const dirty = new DirtyItems(cache);

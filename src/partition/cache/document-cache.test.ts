@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
@@ -17,7 +17,7 @@ const step = fc.record({
   bytes: fc.oneof(fc.integer({ min: 1, max: 200 }), fc.constantFrom(100, 100, 800, 3_000)),
 });
 
-test('no reader sees a wrong item, whatever is written after it has read', () => {
+test('no reader sees a wrong item, whatever is written after it has read', async () => {
   const steps = fc.array(step, { minLength: 100, maxLength: 800, size: 'max' });
   const property = fc.property(steps, fc.constantFrom(32 << 10, 64 << 10), fc.nat(20), (all, size, every) => {
     const cache = new DocumentCache(size);
@@ -49,7 +49,7 @@ test('no reader sees a wrong item, whatever is written after it has read', () =>
     );
   });
   // Shrinking hundreds of steps takes minutes.
-  fc.assert(property, { numRuns: runs(400), endOnFailure: true });
+  await fc.assert(property, { numRuns: runs(400), endOnFailure: true });
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { hashText } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
@@ -135,7 +135,7 @@ test('point reads and old snapshots see what they would without a cache, within 
   const steps = fc.array(step, { minLength: 200, maxLength: 200 });
   const summary = (item?: HeldItem) => `${item?.visible?.body} ${item?.state.tombstones.length}`;
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(4_000, 10_000, 100_000), steps, async (bytesMax, all) => {
+    fc.property(fc.constantFrom(4_000, 10_000, 100_000), steps, async (bytesMax, all) => {
       const shared = new ItemCache(bytesMax);
       const partitions = [modelPartition(shared), modelPartition(shared)];
       const snapshots = [partitions[0].snapshot()];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import '../../../test/kit/properties.ts';
 import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
@@ -36,7 +36,7 @@ const steps = fc.array(
 
 test('the search finds the LSN of every write, for any causal history', async () => {
   await fc.assert(
-    fc.asyncProperty(steps, async (all) => {
+    fc.property(steps, async (all) => {
       const log = new CountedLog();
       const heard = new Map<Origin, VersionVector>();
       const of = (origin: Origin) => heard.get(origin) ?? new VersionVector();

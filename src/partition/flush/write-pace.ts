@@ -4,7 +4,7 @@ import { admissionMs } from '../../runtime/index.ts';
 const FREE_SHARE = 1 / 4;
 /** The time of a smaller batch is mostly that of its syncs. */
 const MEASURED_BYTES_MIN = 512 << 10;
-/** Too high a guess only keeps batches small, and too low a one ends in a stall. So the guess falls slowly. */
+/** Too high a guess only keeps batches small, and too low a one ends in a stall. So it falls slowly. */
 const MS_PER_BYTE = { first: 500 / 2 ** 20, decay: 0.75 };
 
 /**

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ORIGIN_MAX } from '../../causality/index.ts';
 import { NumberSet } from './number-set.ts';
@@ -16,8 +16,8 @@ const steps = fc.array(
   { maxLength: 60 },
 );
 
-test('a NumberSet and each of its copies behave like independent Sets', () => {
-  fc.assert(
+test('a NumberSet and each of its copies behave like independent Sets', async () => {
+  await fc.assert(
     fc.property(steps, (some) => {
       const copies: [NumberSet, Set<number>][] = [[new NumberSet(), new Set()]];
       const seen = new Set<number>();

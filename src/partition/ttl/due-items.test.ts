@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { PartitionNode } from '../../../test/kit/partition-node.ts';
 import { runs } from '../../../test/kit/properties.ts';
@@ -111,7 +111,7 @@ async function perform(world: Expiring, one: Step): Promise<void> {
 test('queries find exactly the visible items, whatever expires, revives or is being flushed', async () => {
   const steps = fc.array(step, { minLength: 5, maxLength: 30, size: 'max' });
   await fc.assert(
-    fc.asyncProperty(steps, async (some) => {
+    fc.property(steps, async (some) => {
       const world = await Expiring.open(1);
       for (const one of some) {
         await perform(world, one);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { createMemoryStore, MemoryStoreState } from '../../../test/kit/memory-store.ts';
 import { runs } from '../../../test/kit/properties.ts';
@@ -454,7 +454,7 @@ describe('unique keys in three regions', () => {
   test.each(Object.keys(MARKS) as Mode[])('any history: %s', async (mode) => {
     const steps = fc.array(step, { minLength: 5, maxLength: 60, size: 'max' });
     await fc.assert(
-      fc.asyncProperty(steps, (some) => play(some, mode)),
+      fc.property(steps, (some) => play(some, mode)),
       { numRuns: runs(25) },
     );
   });

@@ -32,7 +32,7 @@ const TICK_MS = 1000;
 const TIGHT = { roomBytes: 512 << 20, tickMs: 250 };
 /** The least growth of the log that one pass admits. A smaller one would slow writers on a fast disk. */
 const PASS_QUOTA_BYTES = 64 << 20;
-/** What all shards admit together, on a disk with that much room. A pass that takes pauses stays within it. */
+/** What all shards admit together, on a disk with that much room. A pass with pauses stays within it. */
 const ROOMY = { quotaBytes: 512 << 20, roomBytes: 8 * 2 ** 30 };
 /** Time for the other partitions that need a seed to become known. */
 const GATHER_MS = 100;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LeaseHolder } from './lease-holder.ts';
 import { assumedMs, boundedLeaseMs, STRONG_LEASE_MS } from './lease-terms.ts';
@@ -42,10 +42,10 @@ test('a dropped grantor limits the lease until another grantor renews at the new
   expect(holder.untilMs).toBe(3_500);
 });
 
-test('with any delay and bounded drift, a lease ends before its grantor assumes so', () => {
+test('with any delay and bounded drift, a lease ends before its grantor assumes so', async () => {
   const drift = fc.double({ min: -0.0099, max: 0.0099, noNaN: true });
   const delay = fc.double({ min: 0, max: 5_000, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(drift, drift, delay, delay, (holderDrift, giverDrift, wayThere, startMs) => {
       // Both clocks drift at these rates, and are compared in true time.
       const askedTrueMs = startMs;

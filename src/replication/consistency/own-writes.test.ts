@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../../test/kit/properties.ts';
 import { OwnWrites } from './own-writes.ts';
@@ -48,10 +48,10 @@ test('each() lists how many writes became durable at each time', () => {
   expect(own.copy().ageAfter(20, 1_000)).toBe(400);
 });
 
-test('reported ages are never too low, and at most 4 percent too high, for any number of writes', () => {
+test('reported ages are never too low, and at most 4 percent too high, for any number of writes', async () => {
   // Many at once, a steady flow, and silence.
   const gap = fc.oneof(fc.nat(40), fc.constant(10), fc.nat(100_000));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(gap, { minLength: 2_200, maxLength: 3_000 }), fc.nat(), (gapsMs, pick) => {
       const own = new OwnWrites(0);
       const atMs: number[] = [];

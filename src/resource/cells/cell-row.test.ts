@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { finish } from '../../base/index.ts';
 import {
@@ -53,8 +53,8 @@ const rows = fc.array(edit).map(rowOf);
 const text = (row) => JSON.stringify(encodeRow(row));
 const check = (property) => fc.assert(property, { numRuns: 500 });
 
-test('the join is commutative, associative and idempotent', () => {
-  check(
+test('the join is commutative, associative and idempotent', async () => {
+  await check(
     fc.property(rows, rows, rows, (a, b, c) => {
       expect(text(joinRows(a, b))).toBe(text(joinRows(b, a)));
       expect(text(joinRows(joinRows(a, b), c))).toBe(text(joinRows(a, joinRows(b, c))));
@@ -63,20 +63,20 @@ test('the join is commutative, associative and idempotent', () => {
   );
 });
 
-test('joining two stored rows equals applying all their writes to one row', () => {
+test('joining two stored rows equals applying all their writes to one row', async () => {
   const stored = (edits) => decodeRow(JSON.parse(text(rowOf(edits))));
-  check(
+  await check(
     fc.property(fc.array(edit), fc.array(edit), (a, b) => {
       expect(text(joinRows(stored(a), stored(b)))).toBe(text(rowOf([...b, ...a])));
     }),
   );
 });
 
-test('range tombstones delete the same rows however they are added', () => {
+test('range tombstones delete the same rows however they are added', async () => {
   const range = fc
     .tuple(fc.nat(5), fc.nat(3), time)
     .map(([from, width, time]) => ({ from: `${from}`, to: `${from + width + 1}`, time }));
-  check(
+  await check(
     fc.property(fc.array(range), (ranges) => {
       const together = rowOf([(row) => deleteRanges(row, ranges)]);
       expect(text(together)).toBe(text(rowOf(ranges.map((one) => (row) => deleteRanges(row, [one])))));

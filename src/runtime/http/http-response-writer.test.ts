@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ResponseWriter } from './http-response-writer.ts';
 
@@ -16,12 +16,12 @@ test('a response is serialized with its status line, headers and body', () => {
   );
 });
 
-test('nothing of a response leaks into a later one', () => {
+test('nothing of a response leaks into a later one', async () => {
   const value = fc.constantFrom('', 'a', 'b', 'ab', 'long'.repeat(20));
   const pairs = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'ab'), value), { maxLength: 4 });
   const answers = fc.tuple(fc.constantFrom(200, 204), pairs, value, fc.boolean());
   const writer = new ResponseWriter();
-  for (const [status, headers, body, isLast] of fc.sample(answers, 2_000)) {
+  for (const [status, headers, body, isLast] of await fc.sample(answers, 2_000)) {
     const by = (one: ResponseWriter) =>
       undated(one.write({ status, headers: headers.flat(), body }, body.length, isLast, Buffer.from(body)));
     expect(by(writer)).toBe(by(new ResponseWriter()));

@@ -10,8 +10,7 @@ import {
   SerialQueue,
   writeValue,
 } from '../../base/index.ts';
-import type { Cancel, Runtime } from '../runtime.ts';
-import type { JobRequest, JobThread } from './jobs.ts';
+import type { Cancel, JobRequest, JobThread, Runtime } from '../runtime.ts';
 import { type StartThread, type Thread, threadStarter } from './thread.ts';
 
 /** The places of `JobMessage.signals`. The thread counts the KiB that it has read and written. */

@@ -4,7 +4,7 @@
  * thread fails at it for any reason, the same job runs on the event loop. Callers get only that run's errors.
  */
 import type { Disk } from '../disk/disk.ts';
-import type { Runtime } from '../runtime.ts';
+import type { JobRequest, Runtime } from '../runtime.ts';
 
 export interface JobContext {
   readonly runtime: Runtime;
@@ -18,18 +18,6 @@ export interface Job<Input, Output> {
   /** Its name in the thread's table. */
   readonly name: string;
   run(input: Input, context: JobContext): Promise<Output>;
-}
-
-export interface JobRequest {
-  readonly name: string;
-  readonly input: unknown;
-  /** The thread gives the job up soon after this turns false. */
-  readonly isWanted: () => boolean;
-}
-
-export interface JobThread {
-  /** Undefined if the job did not succeed there. The thread then no longer touches the job's files. */
-  attempt(request: JobRequest): Promise<{ readonly output: unknown } | undefined>;
 }
 
 export interface JobOrder extends JobContext, Pick<JobRequest, 'isWanted'> {

@@ -1,5 +1,5 @@
 /** A scan with a sieve gives the same pages, at the same charges, as one without. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { Sieve } from '../../../src/base/index.ts';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
@@ -13,7 +13,7 @@ import { DOCS, sqlClient } from '../../kit/sql-client.ts';
 async function compare(cases, numRuns, run, between) {
   const sift = vi.spyOn(Sieve.prototype, 'sift');
   let rejected = 0;
-  const property = fc.asyncProperty(cases, fc.nat(), async (one, chance) => {
+  const property = fc.property(cases, fc.nat(), async (one, chance) => {
     await between(chance);
     const sifted = await run(one);
     for (const { value } of sift.mock.results) rejected += value.filter(Boolean).length;
@@ -21,7 +21,7 @@ async function compare(cases, numRuns, run, between) {
     const none = vi.spyOn(Sieve, 'of').mockReturnValue(undefined);
     expect(sifted).toEqual(await run(one).finally(() => none.mockRestore()));
   });
-  await fc.assert(property, { numRuns }).finally(() => sift.mockRestore());
+  await (await fc.assert(property, { numRuns })).finally(() => sift.mockRestore());
   expect(rejected).toBeGreaterThan(30 * numRuns);
 }
 
@@ -71,7 +71,7 @@ test.each([400, 24_000])('NoSQL, with %i RU/s', async (throughput) => {
   const indexingPolicy = { includedPaths: [{ path: '/kind/?' }], excludedPaths: [{ path: '/*' }] };
   await deployment.makeContainer({ indexingPolicy }, throughput);
   const { send, query } = sqlClient(deployment);
-  const members = fc.sample(spelledMembers(NAMES.filter((name) => name !== 'ttl')), 900);
+  const members = await fc.sample(spelledMembers(NAMES.filter((name) => name !== 'ttl')), 900);
   const write = async (n, text) => {
     const body = `{"id":"i${n}","pk":"p${n % 3}","kind":${n % 2}${text && ','}${text}}`;
     const headers = { 'x-ms-documentdb-partitionkey': `["p${n % 3}"]`, 'x-ms-documentdb-is-upsert': 'true' };
@@ -151,8 +151,8 @@ test('MongoDB', async () => {
   const run = (command) => regions.until(client.run(command));
   const nested = fc.oneof(value, value, value, fc.array(value, { maxLength: 2 }), fc.record({ a: value }));
   const field = fc.constantFrom(...FIELDS.filter((name) => name !== '_id'), 'a', 'a', 'b');
-  const typed = fc.sample(fc.dictionary(field, nested, { maxKeys: 5 }), 300);
-  const raw = fc.sample(
+  const typed = await fc.sample(fc.dictionary(field, nested, { maxKeys: 5 }), 300);
+  const raw = await fc.sample(
     spelledMembers([...NAMES.filter((name) => name !== 'ttl'), '~a', '~b~', '~ttl']),
     300,
   );

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { PostingBlock, type TermBytes } from '../../../src/index/postings/posting-block.ts';
 import { PostingGatherer } from '../../../src/index/postings/posting-gatherer.ts';
@@ -150,7 +150,7 @@ describe('the sum of runs', () => {
 
   test('is the added less the removed postings, after any merges, in any range and direction', async () => {
     await fc.assert(
-      fc.asyncProperty(history, fc.infiniteStream(fc.nat()), async (batches, chances) => {
+      fc.property(history, fc.iterator(fc.nat(), { minLength: Infinity }), async (batches, chances) => {
         const chance = (below: number) => chances.next().value % below;
         const present = new Map<string, Posting>();
         let runs: Stored[] = [];

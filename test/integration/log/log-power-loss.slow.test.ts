@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { openFileLog } from '../../../src/log/file-log.ts';
 import type { Log } from '../../../src/log/log.ts';
@@ -266,22 +266,22 @@ class Simulation {
 test('file engine: a power loss loses no acknowledged entry', async () => {
   let acknowledgements = 0;
   await fc.assert(
-    fc.asyncProperty(stories, async (story) => {
+    fc.property(stories, async (story) => {
       const simulation = new Simulation(story, fileMachine(story));
       await simulation.run();
       acknowledgements += simulation.acknowledgements;
     }),
-    { numRuns: runs(75), interruptAfterTimeLimit: TIME_LIMIT_MS },
+    { numRuns: runs(75), plugins: [fc.interruptAfterTimeLimit(TIME_LIMIT_MS)] },
   );
   expect(acknowledgements).toBeGreaterThan(runs(1000));
 });
 
 test('memory engine: a power loss loses no acknowledged entry', async () => {
   await fc.assert(
-    fc.asyncProperty(stories, async (story) => {
+    fc.property(stories, async (story) => {
       await new Simulation(story, memoryMachine(story)).run();
     }),
-    { numRuns: runs(25), interruptAfterTimeLimit: TIME_LIMIT_MS },
+    { numRuns: runs(25), plugins: [fc.interruptAfterTimeLimit(TIME_LIMIT_MS)] },
   );
 });
 
@@ -294,11 +294,11 @@ test('the property notices a disk whose syncs return too early', async () => {
       return file;
     },
   });
-  const run = fc.check(
-    fc.asyncProperty(stories, (story) => new Simulation(story, fileMachine(story, lying)).run()),
+  const run = fc.assert(
+    fc.property(stories, (story) => new Simulation(story, fileMachine(story, lying)).run()),
     { numRuns: 100, endOnFailure: true },
   );
-  expect((await run).failed).toBe(true);
+  await expect(run).rejects.toThrow('Property failed');
 });
 
 function bindAll(disk: Disk): Disk {

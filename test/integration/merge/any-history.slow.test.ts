@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ByteReader, ByteWriter, type Json, type JsonObject } from '../../../src/base/index.ts';
 import {
@@ -581,8 +581,8 @@ test.each([
   { hasUpserts: true, isIndivisible: true },
   { hasUpserts: true, mode: 'rule', weights: 'deletes' },
   { hasUpserts: true, mode: 'path', weights: 'parts' },
-])('any history of everything, with %j', (traits) => {
-  fc.assert(
+])('any history of everything, with %j', async (traits) => {
+  await fc.assert(
     fc.property(profile, steps, draws, (of, history, rest) =>
       play({ ...of, ...traits }, history, rest, SOUND),
     ),
@@ -661,13 +661,15 @@ const AMONG: Record<string, Partial<Profile>> = {
   },
 };
 
-test.each(Object.keys(PLANTED))('found when planted: %s', (name) => {
+test.each(Object.keys(PLANTED))('found when planted: %s', async (name) => {
   const rules = { ...SOUND, ...PLANTED[name] };
   const worlds = profile.map((of) => ({ ...of, ...AMONG[name] }));
-  const result = fc.check(
+  const result = fc.assert(
     fc.property(worlds, steps, draws, (of, history, rest) => play(of, history, rest, rules)),
     { numRuns: 5000, seed: 3, endOnFailure: true },
   );
-  expect(result.failed, `survived ${result.numRuns} histories`).toBe(true);
-  expect(result.errorInstance.cause.message).toContain(`${rules.breaks}: expected`);
+  await expect(result).rejects.toHaveProperty(
+    'cause.cause.message',
+    expect.stringContaining(`${rules.breaks}: expected`),
+  );
 });

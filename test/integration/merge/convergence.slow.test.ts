@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { Json } from '../../../src/base/index.ts';
 import {
@@ -316,8 +316,8 @@ describe('any history of writes, deliveries, gossip and collections', () => {
     ['a user path', 'patches', 3, userPath],
     ['a user path', 'patches inside one another', 4, userPath],
     ['a user path', 'both', 2, userPath],
-  ])('last writer wins on %s: %s', (_, __, patches, priority) => {
-    fc.assert(
+  ])('last writer wins on %s: %s', async (_, __, patches, priority) => {
+    await fc.assert(
       fc.property(histories(priority, patches), (history) => simulate(history, SOUND)),
       { numRuns: runs(patches === 0 ? 500 : 150) },
     );
@@ -457,13 +457,15 @@ const PLANTED: Record<string, Partial<Rules> & { breaks: string }> = {
 const LIMITLESS = new VersionVector([1, 2, 3, 4, 5].map((origin) => [origin, 1e9]));
 
 describe('planted faults are found', () => {
-  test.each(Object.keys(PLANTED))('%s', (name) => {
+  test.each(Object.keys(PLANTED))('%s', async (name) => {
     const rules = { ...SOUND, ...PLANTED[name] };
-    const result = fc.check(
+    const result = fc.assert(
       fc.property(histories(userPath, 2), (history) => simulate(history, rules)),
       { numRuns: 5000, seed: 20_260_727, endOnFailure: true },
     );
-    expect(result.failed, `survived ${result.numRuns} histories`).toBe(true);
-    expect(result.errorInstance.message).toContain(`${rules.breaks}: expected`);
+    await expect(result).rejects.toHaveProperty(
+      'cause.message',
+      expect.stringContaining(`${rules.breaks}: expected`),
+    );
   });
 });

@@ -2,7 +2,7 @@
  * Whole expressions over large values, evaluated in steps (as queries of items are) and at once (as those of
  * databases and offers are), must give the same rows and the same refusals.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Json, JsonObject } from '../../../src/base/index.ts';
 import { DatabaseError } from '../../../src/errors/index.ts';
@@ -181,7 +181,7 @@ async function outcomeOf(rows: () => Promise<readonly string[]> | readonly strin
 test('expressions have the same value when evaluated at once and in steps', async () => {
   let turns = 0;
   let refused = 0;
-  const property = fc.asyncProperty(expressions, async (expression) => {
+  const property = fc.property(expressions, async (expression) => {
     const query = `SELECT VALUE ${expression} FROM c`;
     const atOnce = await outcomeOf(() =>
       evaluateOverResources({ query, parameters: [] }, [ITEM], ENVIRONMENT),

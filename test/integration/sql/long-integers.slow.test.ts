@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { numberOfInteger, parseWithLongs, stringifyWithLongs } from '../../../src/base/index.ts';
 import { ArraySource, DEFAULT_POLICY, NO_POLICY, page, rows } from '../../kit/array-source.ts';
@@ -56,7 +56,7 @@ test.each(Object.entries(FILTERS))('WHERE %s, by index and by scan', async (filt
       }
     }
   };
-  await fc.assert(fc.asyncProperty(lists, integers, integers, check), { numRuns: 12 });
+  await fc.assert(fc.property(lists, integers, integers, check), { numRuns: 12 });
 });
 
 test('sorted pages have each row once, in the order of the integers', async () => {
@@ -73,7 +73,7 @@ test('sorted pages have each row once, in the order of the integers', async () =
     expect(await run('ORDER BY c.t, c.n DESC')).toEqual(sorted(-1));
     expect(await run('ORDER BY c.t DESC, c.n')).toEqual(sorted(-1).reverse());
   };
-  await fc.assert(fc.asyncProperty(lists, pageSizes, check));
+  await fc.assert(fc.property(lists, pageSizes, check));
 });
 
 test('a resume filter seeks to the exact integer', async () => {
@@ -86,7 +86,7 @@ test('a resume filter seeks to the exact integer', async () => {
     const expected = list.filter((t) => t > from || (t === from && !exclude));
     expect(found).toEqual(expected.sort(ascending).map(String));
   };
-  await fc.assert(fc.asyncProperty(lists, integers, fc.boolean(), pageSizes, check));
+  await fc.assert(fc.property(lists, integers, fc.boolean(), pageSizes, check));
 });
 
 test('DISTINCT, GROUP BY, MIN and MAX tell neighbours apart', async () => {
@@ -108,7 +108,7 @@ test('DISTINCT, GROUP BY, MIN and MAX tell neighbours apart', async () => {
       ]);
     }
   };
-  await fc.assert(fc.asyncProperty(lists, fc.constantFrom(0, 300), fc.integer({ min: 4, max: 50 }), check), {
+  await fc.assert(fc.property(lists, fc.constantFrom(0, 300), fc.integer({ min: 4, max: 50 }), check), {
     numRuns: 10,
   });
 });
@@ -135,11 +135,11 @@ test.each([
   expect(await rows(sourceOf([TICKS + 11n]), `SELECT VALUE ${expression} FROM c`)).toEqual([row]);
 });
 
-test('a long keeps its digits at any offset of a text, and strings stay strings', () => {
+test('a long keeps its digits at any offset of a text, and strings stay strings', async () => {
   const check = (integer, before) => {
     const text = `[${JSON.stringify(before)},${integer},": ${integer}",{"a":${integer}},0.5]`;
     expect(stringifyWithLongs(parseWithLongs(text))).toBe(text);
     expect(parseWithLongs(`${' '.repeat(before.length)}${integer}`)).toBe(numberOfInteger(integer));
   };
-  fc.assert(fc.property(integers, fc.string({ maxLength: 40, size: 'max' }), check));
+  await fc.assert(fc.property(integers, fc.string({ maxLength: 40, size: 'max' }), check));
 });

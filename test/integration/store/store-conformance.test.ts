@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, describe, expect, test } from 'vitest';
 import { createNodeDisk, createNodeRuntime } from '../../../src/runtime/index.ts';
 import { openStore, type Store, StoreFailedError } from '../../../src/store/index.ts';
@@ -239,7 +239,7 @@ describe.each([
       },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 25 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 25 }), async (steps) => {
         const store = await open();
         const model = new Map<string, string>();
         for (const action of steps) {

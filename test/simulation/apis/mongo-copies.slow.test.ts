@@ -1,6 +1,6 @@
 // Readers keep copies of a collection from a change stream's events alone, while regions write to the same
 // documents, are cut off, crash and fail over, and the readers restart.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
 import { applyEvent } from '../../kit/change-events.ts';
@@ -12,8 +12,8 @@ const IDS = [1, 2, 3, 4, 5, 6];
 const TIMEOUT_MS = 4_000;
 const PAD = 'x'.repeat(200);
 
-function writesOf(seed: number, random) {
-  const updates = fc.sample(operatorUpdate, { seed, numRuns: 200 });
+async function writesOf(seed: number, random) {
+  const updates = await fc.sample(operatorUpdate, { seed, numRuns: 200 });
   const whole = (_id) => ({ ...START_DOCUMENT, _id, pad: PAD });
   const update = (_id, u, more = {}) => ({ update: 'c', updates: [{ q: { _id }, u, ...more }] });
   const byOperators = (_id) => {
@@ -99,7 +99,7 @@ async function play(seed: number, isMulti: boolean): Promise<void> {
   const start = (await regions.until(send('admin', 'A', watch({})))).cursor.postBatchResumeToken;
   const seen = { insert: 0, update: 0, replace: 0, delete: 0 };
   let [isWriting, isReading] = [true, true];
-  const nextWrite = writesOf(seed, random);
+  const nextWrite = await writesOf(seed, random);
   const write = async (name: string) => {
     for (; isWriting; await pause(60))
       for (const command of nextWrite()) if (!(await send('writer', name, command))) break;

@@ -2,7 +2,7 @@
 import { randomBytes, randomUUID } from 'node:crypto';
 import { expect, test } from 'vitest';
 import { remoteHome } from '../../../src/cluster/index.ts';
-import { Keyring } from '../../../src/log/encryption/keyring.ts';
+import { Keyring } from '../../../src/log/index.ts';
 import { SeededRandom } from '../environment/seeded-random.ts';
 import { SimulatedRuntime } from '../environment/simulated-runtime.ts';
 import { Trace } from '../environment/trace.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { finish } from '../../../base/index.ts';
 import { CqlError } from '../errors.ts';
@@ -28,14 +28,14 @@ test.each(
   expect(values.map((value) => readValue(type, serialize(type, value)))).toEqual(values);
 });
 
-test('random bytes are refused, or give a value that survives JSON, text and serialization', () => {
+test('random bytes are refused, or give a value that survives JSON, text and serialization', async () => {
   const composites = ['list', 'map', 'tuple'].map((kind) => ({ kind, parts: [TYPES.blob, TYPES.blob] }));
   const inputs = fc.tuple(
     fc.constantFrom(...Object.values(TYPES), ...composites),
     fc.array(fc.oneof(fc.constant(0), fc.nat(255)), { minLength: 16 }),
     fc.integer({ min: 1, max: 16 }),
   );
-  for (const [type, bytes, length] of fc.sample(inputs, 4000)) {
+  for (const [type, bytes, length] of await fc.sample(inputs, 4000)) {
     let value = null;
     try {
       value = readValue(type, Buffer.from(bytes.slice(0, type.scalar?.size ?? length)));

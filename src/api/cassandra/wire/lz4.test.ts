@@ -1,12 +1,12 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { compress, decompress } from './lz4.ts';
 
 const runs = fc.array(fc.tuple(fc.uint8Array({ maxLength: 300, size: 'max' }), fc.nat(40)), { maxLength: 8 });
 const texts = runs.map((all) => Buffer.concat(all.flatMap(([part, times]) => Array(times).fill(part))));
 
-test('a block gives back its input', () => {
-  fc.assert(fc.property(texts, (data) => decompress(compress(data), data.length).equals(data)));
+test('a block gives back its input', async () => {
+  await fc.assert(fc.property(texts, (data) => decompress(compress(data), data.length).equals(data)));
 });
 
 test('reads overlapping matches and long lengths', () => {
@@ -21,7 +21,7 @@ test('repeats shrink, also beyond the reach of an offset', () => {
   expect(decompress(compress(data), data.length).equals(data)).toBe(true);
 });
 
-test('a damaged block is a protocol error, or has its stated length', () => {
+test('a damaged block is a protocol error, or has its stated length', async () => {
   const damaging = fc.property(texts, fc.nat(), fc.nat(255), fc.nat(3), (data, at, byte, cut) => {
     const whole = compress(data);
     whole[at % whole.length] = byte;
@@ -34,5 +34,5 @@ test('a damaged block is a protocol error, or has its stated length', () => {
     }
     return length === block.readUInt32BE(0);
   });
-  fc.assert(damaging);
+  await fc.assert(damaging);
 });

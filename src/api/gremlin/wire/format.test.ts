@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { finish, numberOfText } from '../../../base/index.ts';
 import { GremlinError } from '../errors.ts';
@@ -25,8 +25,10 @@ function outcomeOf(decode, bytes) {
   }
 }
 
-function fuzz(decode, requests) {
-  const outcomes = fc.sample(requests, { seed: 1, numRuns: 5_000 }).map((bytes) => outcomeOf(decode, bytes));
+async function fuzz(decode, requests) {
+  const outcomes = (await fc.sample(requests, { seed: 1, numRuns: 5_000 })).map((bytes) =>
+    outcomeOf(decode, bytes),
+  );
   expect(new Set(outcomes)).toEqual(new Set(['decoded', 'refused']));
 }
 
@@ -34,7 +36,7 @@ function fuzz(decode, requests) {
 const binaryRequest = (bytes) => [VERSION, ...Buffer.alloc(27), 1, TYPE.Null, 1, ...bytes];
 const jsonRequest = (text) => `{"requestId":"r","op":"eval","args":{"x":${text}}}`;
 
-test('fuzz: GraphBinary', () => {
+test('fuzz: GraphBinary', async () => {
   const header = fc.constantFrom(...Object.values(TYPE)).map((code) => [code, 0]);
   const piece = fc.oneof(
     header,
@@ -42,13 +44,13 @@ test('fuzz: GraphBinary', () => {
     fc.nat(255),
     fc.constant([TYPE.Null, 1]),
   );
-  fuzz(
+  await fuzz(
     decodeBinary,
     fc.tuple(header, fc.array(piece, { maxLength: 20 })).map((pieces) => binaryRequest(pieces.flat(2))),
   );
 });
 
-test('fuzz: GraphSON', () => {
+test('fuzz: GraphSON', async () => {
   const { value } = fc.letrec((tie) => ({
     value: fc.oneof(
       { maxDepth: 4 },
@@ -60,7 +62,7 @@ test('fuzz: GraphSON', () => {
       fc.record({ '@type': fc.constantFrom(...Object.keys(TYPE)), '@value': tie('value') }),
     ),
   }));
-  fuzz(
+  await fuzz(
     decodeGraphson,
     value.map((json) => jsonRequest(JSON.stringify(json))),
   );

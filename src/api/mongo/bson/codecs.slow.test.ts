@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { spelledObject } from '../../../../test/kit/json-spellings.ts';
 import { runs } from '../../../../test/kit/properties.ts';
@@ -225,14 +225,14 @@ function expectSameItem(bytes) {
   return true;
 }
 
-test('an ordinary item is transcoded, to the bytes of its document', () => {
+test('an ordinary item is transcoded, to the bytes of its document', async () => {
   const property = fc.property(documentsWith(ordinaryName), (document) =>
     expectSameBson(stored(toItemText(checkStorable(document)))),
   );
-  fc.assert(property, { numRuns: runs(3000) });
+  await fc.assert(property, { numRuns: runs(3000) });
 });
 
-test('an item with any names is transcoded under any projection, or left to the decoder', () => {
+test('an item with any names is transcoded under any projection, or left to the decoder', async () => {
   const names = fc.oneof(fc.constantFrom('a', 'b', 'c'), fc.constantFrom('a', 'b', 'c'), ordinaryName);
   const documents = fc.oneof(documentsWith(names), documentsWith(names), documentsWith(anyName));
   let taken = 0;
@@ -241,11 +241,11 @@ test('an item with any names is transcoded under any projection, or left to the 
     expectSameBson(item);
     taken += Number(expectSameBson(item, projected));
   });
-  fc.assert(property, { numRuns: runs(4000) });
+  await fc.assert(property, { numRuns: runs(4000) });
   expect(taken).toBeGreaterThan(runs(4000) / 2);
 });
 
-test('any spelling of JSON with any annotation is transcoded as it is read', () => {
+test('any spelling of JSON with any annotation is transcoded as it is read', async () => {
   const note = fc.constantFrom(
     'oid',
     'long',
@@ -268,17 +268,17 @@ test('any spelling of JSON with any annotation is transcoded as it is read', () 
       expectSameBson(stored(`{"id":"1","_id":1,${members}`), projected);
     }
   });
-  fc.assert(property, { numRuns: runs(6000) });
+  await fc.assert(property, { numRuns: runs(6000) });
 });
 
-test('an inserted document is transcoded, to the bytes of its item', () => {
+test('an inserted document is transcoded, to the bytes of its item', async () => {
   const property = fc.property(documentsWith(anyName), (document) =>
     expectSameItem(encodeDocument(document)),
   );
-  fc.assert(property, { numRuns: runs(4000) });
+  await fc.assert(property, { numRuns: runs(4000) });
 });
 
-test('damaged BSON is transcoded only if it is decoded, and to the same item', () => {
+test('damaged BSON is transcoded only if it is decoded, and to the same item', async () => {
   const byte = fc.oneof(fc.nat(255), fc.nat(19), fc.constantFrom(97, 98));
   const property = fc.property(
     documentsWith(ordinaryName),
@@ -292,7 +292,7 @@ test('damaged BSON is transcoded only if it is decoded, and to the same item', (
       }
     },
   );
-  fc.assert(property, { numRuns: runs(2000) });
+  await fc.assert(property, { numRuns: runs(2000) });
 });
 
 test.each(['=', '-', ' ', '_'])('base64 with %j anywhere in a long text is no binary data', (character) => {
@@ -342,8 +342,8 @@ test.each([
   expectSameBson(stored(text));
 });
 
-test('types and field order survive BSON and the item mapping', () => {
-  fc.assert(
+test('types and field order survive BSON and the item mapping', async () => {
+  await fc.assert(
     fc.property(fields, (document) => {
       const bytes = encodeDocument(document);
       expect(bsonSize(document)).toBe(bytes.length);
@@ -395,8 +395,8 @@ test.each([
     (document) => Buffer.from(JSON.stringify(toExtendedJson(document, false))),
     (bytes) => parseExtendedJson(bytes.toString()),
   ],
-])('damaged %s is decoded or refused', (_, encode, decode) => {
-  fc.assert(
+])('damaged %s is decoded or refused', async (_, encode, decode) => {
+  await fc.assert(
     fc.property(fields, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 4 }), (document, damages) => {
       for (const [place, byte] of damages) {
         const bytes = encode(document);
@@ -409,14 +409,14 @@ test.each([
   );
 });
 
-test('any annotation on any JSON is read', () => {
+test('any annotation on any JSON is read', async () => {
   const annotation = fc
     .tuple(
       fc.constantFrom('oid', 'long', 'date', 'double', 'decimal', 'binary', 'bson'),
       fc.constantFrom('', ':', ':1', ':x', ':1e999', ':BQAAAAA='),
     )
     .map((parts) => parts.join(''));
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.jsonValue(),
       fc.oneof(annotation, fc.array(annotation), fc.jsonValue()),
@@ -471,11 +471,11 @@ test('large values are compared in steps', () => {
   }
 });
 
-test('a codec gives the same result in steps', () => {
+test('a codec gives the same result in steps', async () => {
   const dates = Array.from({ length: 4_000 }, (_, n) => (n % 3 ? new DateTime(n) : n));
   const plain = doc({ a: 1n, b: [id, { c: 'é"' }] });
   const { selection } = compileSelection(doc({ 'many.a': 1, nested: 1 }), {});
-  for (const member of [plain, ...fc.sample(fields, { seed: 1, numRuns: 6 })]) {
+  for (const member of [plain, ...(await fc.sample(fields, { seed: 1, numRuns: 6 }))]) {
     const many = Array(4_000).fill(member);
     const document = doc({
       _id: id,

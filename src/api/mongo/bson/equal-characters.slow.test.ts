@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { sortedIndex } from '../../../index/index.ts';
 import { doc, parseCollation } from './index.ts';
@@ -37,7 +37,7 @@ test.each(COLLATIONS)(
     const singles = [...new Set([...CHARACTERS, ...decomposed])];
     expect(wrongAmong(singles)).toEqual([]);
     const rare = fc.constantFrom(...'a𝐚𝑎ⓐé\u0301\u0323\u20d7⑩①⓪1𝟏㎝ｃｍ가\u1100\u1161྄ཀ⺁厂');
-    const texts = fc.sample(fc.array(rare, { maxLength: 3 }), { seed: 1, numRuns: 8_000 });
+    const texts = await fc.sample(fc.array(rare, { maxLength: 3 }), { seed: 1, numRuns: 8_000 });
     expect(wrongAmong(texts.map((parts) => parts.join('')))).toEqual([]);
   },
   60_000,

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { doc, encodeDocument } from '../bson/index.ts';
 import { Fields } from '../fields.ts';
@@ -9,7 +9,7 @@ import { updatePosition } from './stream-position.ts';
 const HEAD = { key: firstKeyAt(0), mark: 'event', watched: { database: 'shop' } };
 const encode = (position) => new TokenPacker().encode(position, HEAD);
 
-test('a resumed position gives the same tokens as the original, through the same changes', () => {
+test('a resumed position gives the same tokens as the original, through the same changes', async () => {
   const texts = fc.constantFrom('etag', 'seen', 'delivered', 'rewindEtag', 'startKey');
   const times = fc.constantFrom('definedMs', 'renamedMs');
   const change = fc.oneof(
@@ -17,7 +17,7 @@ test('a resumed position gives the same tokens as the original, through the same
     fc.tuple(times, fc.constantFrom(0, 1, undefined)),
   );
   const changes = fc.array(fc.tuple(fc.constantFrom(...'abcd'), change), { minLength: 30 });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, (all) => {
       const original = { collections: new Map() };
       let resumed = { collections: new Map() };

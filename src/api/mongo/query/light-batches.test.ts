@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { LazyBatches, OneBatch, sliced } from './light-batches.ts';
 
@@ -20,7 +20,7 @@ function watched(batches) {
 test('a slice has its documents, reads no further batch, and closes its input', async () => {
   const batches = fc.array(fc.array(fc.nat(), { maxLength: 4 }), { maxLength: 6 });
   const limits = fc.option(fc.integer({ min: 1, max: 9 }), { nil: Infinity });
-  const property = fc.asyncProperty(batches, fc.nat(9), limits, async (all, skip, limit) => {
+  const property = fc.property(batches, fc.nat(9), limits, async (all, skip, limit) => {
     const { seen, input } = watched(all);
     const taken = [];
     for await (const batch of sliced(input, skip, limit)) taken.push(...batch);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { finish } from '../../../base/index.ts';
 import { type Doc, isIdentical, parseExtendedJson, toExtendedJson, type Value } from '../bson/index.ts';
@@ -15,7 +15,7 @@ const { value } = fc.letrec((tie) => ({
 }));
 const document = value.map((v) => parseExtendedJson(JSON.stringify({ v })) as Doc);
 
-test('applying a description to the old version gives the new one', () => {
+test('applying a description to the old version gives the new one', async () => {
   const property = fc.property(document, document, fc.boolean(), (before, after, isPipeline) => {
     const description = finish(descriptionSteps(before, after, { isPipeline, assigned: [] }));
     expect(description === null).toBe(isIdentical(before, after));
@@ -29,5 +29,5 @@ test('applying a description to the old version gives the new one', () => {
     for (const [field, set] of description.get('updatedFields') as Doc) draft.set(field.split('.'), set);
     expect(toExtendedJson(draft.root)).toEqual(toExtendedJson(after));
   });
-  fc.assert(property, { seed: 1, numRuns: 3000 });
+  await fc.assert(property, { seed: 1, numRuns: 3000 });
 });

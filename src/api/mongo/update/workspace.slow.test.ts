@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { operatorUpdate, START_DOCUMENT } from '../../../../test/kit/mongo-updates.ts';
 import { runs } from '../../../../test/kit/properties.ts';
@@ -47,7 +47,7 @@ function worldOf(count) {
 
 const documentIn = (region) => toItemText(fromItemText(region.text));
 
-test('replay in one workspace gives the bytes that the updates gave one by one', () => {
+test('replay in one workspace gives the bytes that the updates gave one by one', async () => {
   const property = fc.property(fc.array(operatorUpdate, { maxLength: 12 }), (requests) => {
     const workspace = finish(openMongoWorkspace(Buffer.from(START)));
     let text = START;
@@ -61,12 +61,12 @@ test('replay in one workspace gives the bytes that the updates gave one by one',
     }
     expect(finish(workspace.finish()).text.toString()).toBe(text);
   });
-  fc.assert(property, { numRuns: runs(8000) });
+  await fc.assert(property, { numRuns: runs(8000) });
 });
 
 const hasIndex = ({ update }) => /[a-z]\.\d|position":1/.test(JSON.stringify(update));
 
-test('in every order of delivery, concurrent updates end as the serial run', () => {
+test('in every order of delivery, concurrent updates end as the serial run', async () => {
   const updates = operatorUpdate.filter((one) => !hasIndex(one));
   const writes = fc.array(fc.tuple(fc.nat(2), updates), { minLength: 2, maxLength: 5 });
   const property = fc.property(writes, (writes) => {
@@ -81,7 +81,7 @@ test('in every order of delivery, concurrent updates end as the serial run', () 
       expect(documentIn(reader)).toBe(expected);
     }
   });
-  fc.assert(property, { numRuns: runs(3000) });
+  await fc.assert(property, { numRuns: runs(3000) });
 });
 
 test('runs of increments keep their types and digits, and a run of maximums its highest', () => {
@@ -163,7 +163,7 @@ test.each([2, 3])(
   },
 );
 
-test('replay of a positional $ beside other clauses gives the bytes that the update gave', () => {
+test('replay of a positional $ beside other clauses gives the bytes that the update gave', async () => {
   const property = fc.property(operatorUpdate, ({ update, ...rest }) => {
     const positional = { ...update, $set: { ...update.$set, 'rows.$.z': 1, 'rows.$.k': 9 } };
     const result = execute(START, { ...rest, update: positional, filter: { 'rows.k': 2 } });
@@ -172,7 +172,7 @@ test('replay of a positional $ beside other clauses gives the bytes that the upd
     expect(finish(workspace.run(result.program().instructions))).toBe(true);
     expect(finish(workspace.finish()).text.toString()).toBe(result.text);
   });
-  fc.assert(property, { numRuns: runs(2000) });
+  await fc.assert(property, { numRuns: runs(2000) });
 });
 
 test('the region that takes an update settles its positional $ and its $currentDate', () => {
@@ -257,7 +257,7 @@ test('in a transaction, an operator beside $[] or $rename fails alone', () => {
   expect(a.discards).toEqual(['operatorFailed 2:1']);
 });
 
-test('updates give the same bytes in any order, and across collection', () => {
+test('updates give the same bytes in any order, and across collection', async () => {
   const request = fc.oneof(operatorUpdate, operatorUpdate.filter(hasIndex), fc.constant(BY_KEY));
   const action = fc.tuple(fc.nat(2), request, fc.subarray([0, 1, 2]));
   const property = fc.property(fc.array(action, { minLength: 4, maxLength: 20 }), (actions) => {
@@ -272,5 +272,5 @@ test('updates give the same bytes in any order, and across collection', () => {
     world.heal();
     for (const region of world.regions) expect(region.text).toBe(world.regions[0].uncollectedText());
   });
-  fc.assert(property, { numRuns: runs(1200) });
+  await fc.assert(property, { numRuns: runs(1200) });
 });

@@ -1,6 +1,6 @@
 /**
- * Write concerns, and the read concerns that count regions. Each serving region counts as one member, and every write
- * is journaled.
+ * Write concerns, and the read concerns that count regions. Each serving region counts as one member, and
+ * every write is journaled.
  */
 import { majorityOf, servingRegions } from '../../../account/index.ts';
 import { assert } from '../../../base/index.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { GREETING, responsesIn, STEPS, withTokens } from '../../../../test/kit/direct-client.ts';
 import { runs } from '../../../../test/kit/properties.ts';
@@ -58,7 +58,7 @@ test('direct mode is told from HTTP by at most eight bytes', () => {
   expect(recognize(Buffer.from('GET'))).toBe(false);
 });
 
-test('requests are the same wherever the stream is cut', () => {
+test('requests are the same wherever the stream is cut', async () => {
   const stream = Buffer.concat(FRAMES);
   const whole = open();
   whole.send(stream);
@@ -68,10 +68,10 @@ test('requests are the same wherever the stream is cut', () => {
     for (let at = 0; at < stream.length; at += size) line.send(stream.subarray(at, at + size));
     expect(line.requests).toEqual(whole.requests);
   });
-  fc.assert(property, { numRuns: runs(100) });
+  await fc.assert(property, { numRuns: runs(100) });
 });
 
-test('damaged frames are answered or close the connection, and never throw', () => {
+test('damaged frames are answered or close the connection, and never throw', async () => {
   const edit = fc.tuple(fc.nat(), fc.nat(3), fc.uint8Array({ maxLength: 3 }), fc.boolean());
   const seen = { closed: 0, answered: 0 };
   const edits = fc.array(edit, { minLength: 1, maxLength: 4 });
@@ -89,7 +89,7 @@ test('damaged frames are answered or close the connection, and never throw', () 
     if (line.isClosed) seen.closed++;
     else if (responses.length === 2) seen.answered++;
   });
-  fc.assert(property, { numRuns: runs(20_000) });
+  await fc.assert(property, { numRuns: runs(20_000) });
   expect(Math.min(seen.closed, seen.answered)).toBeGreaterThan(100);
 });
 

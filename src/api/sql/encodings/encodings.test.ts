@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { bytesOf, streamOf } from '../../../../test/kit/hybrid-rows.ts';
 import { runs } from '../../../../test/kit/properties.ts';
@@ -8,7 +8,7 @@ import { toJsonText } from './binary-json.ts';
 import { encodeResults } from './hybrid-row.ts';
 
 /** Damages the samples at random: `decode` must succeed or refuse, and never fail in another way. */
-function fuzz(samples: Buffer[], decode: (bytes: Buffer) => unknown) {
+async function fuzz(samples: Buffer[], decode: (bytes: Buffer) => unknown) {
   const edit = fc.tuple(fc.nat(), fc.nat(3), fc.uint8Array({ maxLength: 3 }));
   const property = fc.property(
     fc.constantFrom(...samples),
@@ -24,7 +24,7 @@ function fuzz(samples: Buffer[], decode: (bytes: Buffer) => unknown) {
       }
     },
   );
-  fc.assert(property, { numRuns: runs(12_000) });
+  await fc.assert(property, { numRuns: runs(12_000) });
 }
 
 describe('binary JSON', () => {
@@ -56,8 +56,8 @@ describe('binary JSON', () => {
     ['too large', `e3 ffff c1 0080 ${'61'.repeat(0x8000)} ${'c304'.repeat(200)}`],
   ])('is refused: %s', (reason, notation) => expect(() => decode(notation)).toThrow(reason));
 
-  test('damaged input gives valid JSON or a refusal', () => {
-    fuzz(
+  test('damaged input gives valid JSON or a refusal', async () => {
+    await fuzz(
       VALUES.map(([notation]) => bytesOf(`80 ${notation}`)),
       (bytes) => JSON.parse(toJsonText(bytes).toString()),
     );
@@ -93,8 +93,8 @@ describe('HybridRow', () => {
     expect(() => parseBatch(streamOf(...Array(101).fill(DELETE)))).toThrow('more operations');
   });
 
-  test('damaged streams and damaged rows are decoded or refused', () => {
-    fuzz([streamOf(UPSERT, DELETE)], parseBatch);
-    fuzz([UPSERT, DELETE], (row) => parseBatch(streamOf(row)));
+  test('damaged streams and damaged rows are decoded or refused', async () => {
+    await fuzz([streamOf(UPSERT, DELETE)], parseBatch);
+    await fuzz([UPSERT, DELETE], (row) => parseBatch(streamOf(row)));
   });
 });

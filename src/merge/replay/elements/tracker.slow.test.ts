@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { runs } from '../../../../test/kit/properties.ts';
 import { ReplayWorld } from '../../../../test/kit/replay-world.ts';
@@ -139,7 +139,7 @@ function catchUp({ regions, time }, region, lag) {
   }
 }
 
-test('while concurrent writes always overlap, steps are folded, and each reaches its own element or is reported', () => {
+test('while concurrent writes always overlap, steps are folded, and each reaches its own element or is reported', async () => {
   const write = fc.tuple(
     fc.constantFrom('mark', 'mark', 'add', 'remove'),
     fc.nat(20),
@@ -187,7 +187,7 @@ test('while concurrent writes always overlap, steps are folded, and each reaches
     }
     expect(new Set(item.l.map(({ name }) => name))).toEqual(names);
   });
-  fc.assert(property, { numRuns: runs(400) });
+  await fc.assert(property, { numRuns: runs(400) });
   expect(totals.pinned).toBeGreaterThan(0);
   expect(totals.missed).toBeLessThan(totals.marks / 200);
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, afterEach, expect, test, vi } from 'vitest';
 import { WorkBudget } from '../../../../src/base/index.ts';
 import { SpanRead } from '../../../../src/partition/index.ts';
@@ -111,7 +111,7 @@ test('reads that skip deleted spans find each row that is written into one, in e
   await fill('spans', 600);
   const live = new Set(range(600));
   const step = fc.tuple(fc.nat(7), fc.nat(599), fc.nat(150), fc.constantFrom('A', 'B'), fc.boolean());
-  for (const [kind, c, length, region, isReversed] of fc.sample(step, { seed: 7, numRuns: 80 })) {
+  for (const [kind, c, length, region, isReversed] of await fc.sample(step, { seed: 7, numRuns: 80 })) {
     const select = `SELECT c FROM spans WHERE p = 1 AND c >= ${length} ORDER BY c ${isReversed ? 'DESC' : 'ASC'} LIMIT ${1 + c}`;
     const write =
       kind === 0

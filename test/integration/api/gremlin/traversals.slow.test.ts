@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { DatabaseError } from '../../../../src/errors/index.ts';
 import { KEYS, openApiDeployment } from '../../../kit/api-deployment.ts';
@@ -268,7 +268,7 @@ test('a vertex added after the expiry of another with its id gets no old edges',
 test('has() through the index equals has() on every element', async () => {
   const run = await towns('index');
   const value = fc.constantFrom(-1, 0, 2.5, 7, '', 'n', 'no', '\uffff', '😀', true, false, [0]);
-  for (const [x, y] of fc.sample(fc.tuple(value, value), { seed: 1, numRuns: 25 }))
+  for (const [x, y] of await fc.sample(fc.tuple(value, value), { seed: 1, numRuns: 25 }))
     await run("g.addV('n').property(list, 'v', x).property(list, 'v', y).addE('no').property('v', x)", {
       x,
       y,
@@ -292,7 +292,7 @@ test('has() through the index equals has() on every element', async () => {
     value,
     value,
   );
-  for (const [start, key, test, x, y] of fc.sample(cases, { seed: 2, numRuns: 200 })) {
+  for (const [start, key, test, x, y] of await fc.sample(cases, { seed: 2, numRuns: 200 })) {
     const ids = (gap) => run(`g.${start}${gap}.has(key, ${test}).id().order()`, { key, x, y });
     expect(await ids(''), JSON.stringify([start, key, test, x, y])).toEqual(await ids('.identity()'));
   }
@@ -379,7 +379,7 @@ test('runStatement pages, and locates errors', async () => {
 test('fuzz: spliced scripts get a result or a Gremlin error', async () => {
   const scripts = READS.map(([script]) => script).filter((script) => !script.includes('repeat'));
   const script = fc.constantFrom(...scripts);
-  for (const [a, b, end, start, separator] of fc.sample(
+  for (const [a, b, end, start, separator] of await fc.sample(
     fc.tuple(script, script, fc.nat(), fc.nat(), fc.constantFrom('', '.', '(')),
     { seed: 3, numRuns: 800 },
   )) {

@@ -1,5 +1,5 @@
 /** Random pipelines give the same results with and without the optimizer, the caches of joins and indexes. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { doc } from '../../../../src/api/mongo/bson/index.ts';
 import { optimize, RULES } from '../../../../src/api/mongo/pipeline/optimizer.ts';
@@ -143,8 +143,8 @@ test('the optimizer changes no result, also within views, $lookup, $unionWith an
     if (replacement) unused.delete(rule);
     return replacement;
   });
-  const property = fc.asyncProperty(
-    fc.noBias(fc.infiniteStream(fc.nat(), { noHistory: true })),
+  const property = fc.property(
+    fc.noBias(fc.iterator(fc.nat(), { minLength: Infinity, noHistory: true })),
     async (draws) => {
       const view = stagesOf(draws, 0);
       await run({ collMod: 'v', viewOn: 'c', pipeline: view });

@@ -1,5 +1,5 @@
 /** A find that ends with its first page gives what one with a continuation gives, and what a scan gives. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
@@ -104,7 +104,7 @@ test('rows, charges and the figures of the profiler are equal', async () => {
     await run({ dropIndexes: name, index: 'rank' });
     await run({ createIndexes: name, indexes: INDEXES });
   };
-  const property = fc.asyncProperty(finds, shapes, fc.nat(), async (options, shape, chance) => {
+  const property = fc.property(finds, shapes, fc.nat(), async (options, shape, chance) => {
     const command = { ...options, ...shape };
     await change(command.find, chance);
     isPlain = true;
@@ -117,7 +117,7 @@ test('rows, charges and the figures of the profiler are equal', async () => {
     expect(short).toEqual(plain);
     expect(short.batches.flatMap(({ rows }) => rows)).toEqual(scanned.cursor.firstBatch);
   });
-  await fc.assert(property, { numRuns: runs(800) }).finally(() => spy.mockRestore());
+  await (await fc.assert(property, { numRuns: runs(800) })).finally(() => spy.mockRestore());
   expect(ended).toBeGreaterThan(runs(800) / 10);
   await regions.close();
   expect(regions.failures).toEqual([]);

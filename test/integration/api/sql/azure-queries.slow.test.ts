@@ -1,5 +1,5 @@
 // The rules that recorded answers of Azure show, and similar queries of Entity Framework Core.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { FUNCTION_FAMILIES } from '../../../../src/sql/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
@@ -299,7 +299,7 @@ describe('the implied order', () => {
     const lists = fc.array(fc.tuple(fc.constantFrom(...VALUES), fc.constantFrom(1, 3, 300)), {
       maxLength: 12,
     });
-    const property = fc.asyncProperty(lists, fc.integer({ min: 1, max: 5 }), async (list, size) => {
+    const property = fc.property(lists, fc.integer({ min: 1, max: 5 }), async (list, size) => {
       const values = list.flatMap(([value, count]) => Array(count).fill(value));
       const items = values.map((v, n) => ({ id: `${n}`, pk: n % 3 ? 'p' : 'q', v, n, m: n % 200 }));
       const client = await openForTest({ items });

@@ -1,5 +1,5 @@
 /** A bulk request shares log entries, and yet each of its operations behaves as it would alone. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { JointCommit } from '../../../../src/partition/index.ts';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
@@ -81,7 +81,7 @@ test('results, items, replicas and metrics equal those of single operations', as
         .filter(({ latencyMs }) => latencyMs.count > 0)
         .map(({ operation: name, outcomes }) => [name, outcomes]),
     );
-  const check = fc.asyncProperty(requests, async (all) => {
+  const check = fc.property(requests, async (all) => {
     const [together, alone] = [await open(), await open()];
     for (const [operations, goesOn] of all) {
       const expected = [];

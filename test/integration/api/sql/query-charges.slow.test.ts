@@ -1,5 +1,5 @@
 // A query's charge follows from the query, the indexes and the data.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { EngineDeployment } from '../../../kit/engine-deployment.ts';
 import { KEY_P, sqlClient } from '../../../kit/sql-client.ts';
@@ -55,7 +55,7 @@ const form = fc.constantFrom(
 
 test('a charge is the same before and after a flush, cold and warm, and with outdated index entries', async () => {
   const { chargeOf, write, flush } = await open(3000);
-  const cases = fc.sample(
+  const cases = await fc.sample(
     fc.tuple(
       form,
       joined(joined(term, ' AND ', 3), ' OR ', 2),
