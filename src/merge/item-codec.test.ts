@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { AssertionError, ByteReader, ByteWriter, type Json } from '../base/index.ts';
+import { AssertionError, ByteReader, ByteWriter, type Json, parseExact } from '../base/index.ts';
 import { hybridTime, VersionVector } from '../causality/index.ts';
 import type { PendingEdit } from './edit-kinds.ts';
 import { decodeItemState, encodeItemState } from './item-codec.ts';
@@ -22,7 +22,7 @@ const contexts = fc.array(dots, { maxLength: 3 }).map((list) => {
 });
 /** JSON values as they come out of parsed text. */
 const jsonValues = fc.oneof(
-  fc.jsonValue().map((value) => JSON.parse(JSON.stringify(value)) as Json),
+  fc.jsonValue().map((value) => parseExact(JSON.stringify(value)) as Json),
   fc.constant<Json>({ 'a"b': [-0, 'c', null], d: -0 }),
 );
 const paths = fc.array(fc.string(), { minLength: 1, maxLength: 3 });

@@ -252,7 +252,6 @@ export class Flusher {
     if (this.#waiting.size === 0 && this.#converting.size === 0) return;
     this.#isAwaited = false;
     const { runtime } = this.#options;
-    this.#pace.begin(runtime.monotonicMs(), this.#countedBytes);
     this.#running = this.#runBatch(this.#options.scheduler.beginInBackground(() => this.#claim()))
       .catch((error: unknown) => {
         this.#isStopped = true;
@@ -302,6 +301,7 @@ export class Flusher {
     this.#createdItems = 0;
     this.#takenMs = this.#options.runtime.monotonicMs();
     this.#waitingBytes = 0;
+    this.#pace.begin(this.#takenMs, this.#countedBytes);
     const batch = this.#options.store.batch();
     const done: FlushBatch[] = [];
     for (const feed of feeds) {

@@ -31,7 +31,7 @@ test('every head that the fast reader accepts parses as in node:http, whatever c
   const edits = fc.array(fc.tuple(fc.nat(PLAIN.length), fc.nat(2), piece), { minLength: 1, maxLength: 2 });
   const reader = new HeadReader();
   let compared = 0;
-  for (const some of await fc.sample(edits, runs(4_000))) {
+  for (const some of await fc.sample(edits, { numRuns: runs(4_000) })) {
     const text = some.reduce((all, [at, cut, put]) => all.slice(0, at) + put + all.slice(at + cut), PLAIN);
     const head = reader.read(bytesOf(text));
     expect(head, text).toEqual(new HeadReader().read(bytesOf(text)));

@@ -21,7 +21,7 @@ test('nothing of a response leaks into a later one', async () => {
   const pairs = fc.array(fc.tuple(fc.constantFrom('a', 'b', 'ab'), value), { maxLength: 4 });
   const answers = fc.tuple(fc.constantFrom(200, 204), pairs, value, fc.boolean());
   const writer = new ResponseWriter();
-  for (const [status, headers, body, isLast] of await fc.sample(answers, 2_000)) {
+  for (const [status, headers, body, isLast] of await fc.sample(answers, { numRuns: 2_000 })) {
     const by = (one: ResponseWriter) =>
       undated(one.write({ status, headers: headers.flat(), body }, body.length, isLast, Buffer.from(body)));
     expect(by(writer)).toBe(by(new ResponseWriter()));

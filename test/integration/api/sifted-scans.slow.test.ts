@@ -71,7 +71,7 @@ test.each([400, 24_000])('NoSQL, with %i RU/s', async (throughput) => {
   const indexingPolicy = { includedPaths: [{ path: '/kind/?' }], excludedPaths: [{ path: '/*' }] };
   await deployment.makeContainer({ indexingPolicy }, throughput);
   const { send, query } = sqlClient(deployment);
-  const members = await fc.sample(spelledMembers(NAMES.filter((name) => name !== 'ttl')), 900);
+  const members = await fc.sample(spelledMembers(NAMES.filter((name) => name !== 'ttl')), { numRuns: 900 });
   const write = async (n, text) => {
     const body = `{"id":"i${n}","pk":"p${n % 3}","kind":${n % 2}${text && ','}${text}}`;
     const headers = { 'x-ms-documentdb-partitionkey': `["p${n % 3}"]`, 'x-ms-documentdb-is-upsert': 'true' };
@@ -151,10 +151,10 @@ test('MongoDB', async () => {
   const run = (command) => regions.until(client.run(command));
   const nested = fc.oneof(value, value, value, fc.array(value, { maxLength: 2 }), fc.record({ a: value }));
   const field = fc.constantFrom(...FIELDS.filter((name) => name !== '_id'), 'a', 'a', 'b');
-  const typed = await fc.sample(fc.dictionary(field, nested, { maxKeys: 5 }), 300);
+  const typed = await fc.sample(fc.dictionary(field, nested, { maxKeys: 5 }), { numRuns: 300 });
   const raw = await fc.sample(
     spelledMembers([...NAMES.filter((name) => name !== 'ttl'), '~a', '~b~', '~ttl']),
-    300,
+    { numRuns: 300 },
   );
   raw.push(...DATES.map((date) => `"a":"${date}","a@bson":"date"`));
   await run({

@@ -35,7 +35,7 @@ test('random bytes are refused, or give a value that survives JSON, text and ser
     fc.array(fc.oneof(fc.constant(0), fc.nat(255)), { minLength: 16 }),
     fc.integer({ min: 1, max: 16 }),
   );
-  for (const [type, bytes, length] of await fc.sample(inputs, 4000)) {
+  for (const [type, bytes, length] of await fc.sample(inputs, { numRuns: 4000 })) {
     let value = null;
     try {
       value = readValue(type, Buffer.from(bytes.slice(0, type.scalar?.size ?? length)));

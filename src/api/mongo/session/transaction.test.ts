@@ -13,7 +13,7 @@ function begin(memory) {
     nextAttempts: new NextAttempts(),
     provisionals: { ownerOf: (id) => id, running: new Set() },
   };
-  const operation = { startedMs: 0, body: new Map(), services, nested: () => undefined };
+  const operation = { startedMs: 0, client: {}, body: new Map(), services, nested: () => undefined };
   return new Transaction(operation, memory, { session: 'session', sequence: 1 });
 }
 

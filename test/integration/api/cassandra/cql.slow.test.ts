@@ -101,7 +101,9 @@ describe('bad input', () => {
       frame(0x0b, Buffer.of(0, 1), sized(2, 'STATUS_CHANGE')),
       frame(0x0d, Buffer.of(0, 0, 1, 0), sized(4, text), Buffer.of(0, 1), sized(4, 'four'), Buffer.alloc(3)),
     );
-    for (const [original, at, byte] of await fc.sample(fc.tuple(valid, fc.nat(), fc.nat(255)), 1500)) {
+    for (const [original, at, byte] of await fc.sample(fc.tuple(valid, fc.nat(), fc.nat(255)), {
+      numRuns: 1500,
+    })) {
       const damaged = Buffer.from(original);
       damaged[1 + (at % (damaged.length - 1))] = byte;
       original.copy(damaged, 5, 5, 9);
@@ -119,7 +121,7 @@ describe('bad input', () => {
       fc.nat(2),
       fc.constantFrom('', ...statements.flat()),
     );
-    for (const [tokens, at, removed, inserted] of await fc.sample(edits, 6000)) {
+    for (const [tokens, at, removed, inserted] of await fc.sample(edits, { numRuns: 6000 })) {
       const text = tokens.toSpliced(at % tokens.length, removed, inserted).join(' ');
       await run(text).catch((error) =>
         expect(error.name, `${text}: ${error}`).toMatch(/^(Statement|Database)Error$/),
