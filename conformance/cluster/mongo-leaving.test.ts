@@ -8,6 +8,8 @@ import { ENTRY, RealCluster, until } from './real-cluster.ts';
 
 const WRITERS = 4;
 const SHUTDOWN_IN_PROGRESS = 91;
+/** A driver that has dropped its connections between two writes then finds its only node gone. */
+const UNSENT = 'MongoServerSelectionError';
 
 /** Starts writers at a node. `failures` resolves with the first failed write of each, before its retry. */
 async function writeThrough({ name, host, ports }) {
@@ -17,6 +19,7 @@ async function writeThrough({ name, host, ports }) {
       auth: { username: 'orrery', password: WELL_KNOWN_KEY },
       directConnection: true,
       monitorCommands: true,
+      serverSelectionTimeoutMS: 10_000,
     });
     onTestFinished(() => client.close());
     const write = () =>
@@ -30,7 +33,13 @@ async function writeThrough({ name, host, ports }) {
   const failures = writers.map(async ({ client, write }) => {
     const failed = new Promise((resolve) => client.once('commandFailed', ({ failure }) => resolve(failure)));
     for (;;) {
-      const failure = await Promise.race([failed, write().then(() => undefined)]);
+      const failure = await Promise.race([
+        failed,
+        write().then(
+          () => undefined,
+          (error) => error,
+        ),
+      ]);
       if (failure !== undefined) return failure.code ?? failure.name;
     }
   });
@@ -51,9 +60,10 @@ test('a write under way gets code 91, whether or not its node leads a shard', as
   async function expectRetryable(event: string, nodes, cause) {
     const writing = await Promise.all(nodes.map(writeThrough));
     await cause();
+    const failures = (await Promise.all(writing.map((node) => node.failures))).flat();
     expect
-      .soft(await Promise.all(writing.map(({ failures }) => failures)), event)
-      .toEqual(nodes.map(() => Array(WRITERS).fill(SHUTDOWN_IN_PROGRESS)));
+      .soft(new Set(failures.filter((one) => one !== UNSENT)), event)
+      .toEqual(new Set([SHUTDOWN_IN_PROGRESS]));
   }
   const [a, b, c] = await Promise.all(['A', 'B', 'C'].map(pairOf));
   const remove = [ENTRY, 'regions', 'remove', 'C', `--cluster=${cluster.path}/credentials/admin.json`];
@@ -62,4 +72,43 @@ test('a write under way gets code 91, whether or not its node leads a shard', as
   );
   await expectRetryable('the standby stops', [b.standby], () => stop(b.standby));
   await expectRetryable('the leader stops', [a.leader, a.standby], () => stop(a.leader));
+});
+
+test('transactions and commands that no driver repeats go on while leaders stop', async () => {
+  const cluster = new RealCluster(['A'], { sharesLoopback: true });
+  onTestFinished(() => cluster.close({ keepsFiles: false }));
+  await cluster.start(['--nodes=3', '--shards=2']);
+  const client = new MongoClient(cluster.ready.apis.mongo);
+  onTestFinished(() => client.close());
+  const items = client.db('m').collection('c');
+  const callers = {
+    transaction: (_id) =>
+      client.withSession((session) =>
+        session.withTransaction(() => items.updateOne({ _id }, { $inc: { count: 1 } }, { session })),
+      ),
+    updateMany: (_id) => items.updateMany({ _id }, { $inc: { count: 1 } }),
+  };
+  const counts = { transaction: 0, updateMany: 0 };
+  await items.insertMany(Object.keys(counts).map((_id) => ({ _id, count: 0 })));
+  let isOver = false;
+  const load = Promise.all(
+    Object.entries(callers).map(async ([name, call]) => {
+      for (; !isOver; counts[name]++) await call(name);
+    }),
+  );
+  const stopLeaders = async () => {
+    for (let round = 0; round < 2; round++) {
+      const leader = await until(async () => (await cluster.nodes()).find(({ isLeader }) => isLeader));
+      const program = cluster.local.workspace.programs.get(leader.name);
+      await program.stop('SIGTERM');
+      program.start();
+      const before = counts.transaction;
+      await until(async () => counts.transaction > before + 20);
+    }
+    isOver = true;
+  };
+  await Promise.all([load, stopLeaders()]);
+  expect(Object.fromEntries((await items.find().toArray()).map(({ _id, count }) => [_id, count]))).toEqual(
+    counts,
+  );
 });
