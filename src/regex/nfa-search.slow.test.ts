@@ -104,8 +104,8 @@ describe('finds the matches and groups that the library finds', () => {
     '((a)b)*c?',
     '(a*)*b|(|a)+',
     'ab|abx|a|xa|xb|b|y',
-    `${'(?:'.repeat(900)}a+${')'.repeat(900)}`,
-    `${'('.repeat(900)}a+${')'.repeat(900)}`,
+    `${'(?:'.repeat(240)}a+${')'.repeat(240)}`,
+    `${'('.repeat(240)}a+${')'.repeat(240)}`,
   ])('pattern %#', (pattern) => {
     const random = randomSource(pattern.length);
     const regex = bothOf(pattern);

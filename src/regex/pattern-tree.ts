@@ -51,7 +51,7 @@ const CHARACTER = new RegExp(
     .join('|'),
   'isuy',
 );
-const NESTING_MAX = 1_000;
+const NESTING_MAX = 250;
 
 const PLAIN = /[^\\[(.*+?{^$]/uy;
 

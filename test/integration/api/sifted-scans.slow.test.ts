@@ -21,7 +21,7 @@ async function compare(cases, numRuns, run, between) {
     const none = vi.spyOn(Sieve, 'of').mockReturnValue(undefined);
     expect(sifted).toEqual(await run(one).finally(() => none.mockRestore()));
   });
-  await (await fc.assert(property, { numRuns })).finally(() => sift.mockRestore());
+  await fc.assert(property, { numRuns }).finally(() => sift.mockRestore());
   expect(rejected).toBeGreaterThan(30 * numRuns);
 }
 

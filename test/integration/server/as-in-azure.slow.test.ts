@@ -65,12 +65,14 @@ test('an account shows the defaults of its API, and the settings that it was giv
   const id = accountResourceId('shop');
   const read = async (path = '') => (await ask(`GET ${id}${path}`)).json().properties;
   await ask(`PUT ${id}`, { body: { kind: 'MongoDB', properties: { locations, apiProperties: {} } } });
-  await expect.poll(read).toMatchObject({
-    provisioningState: 'Succeeded',
-    apiProperties: { serverVersion: '7.0' },
-    capabilities: [{ name: 'EnableMongo' }],
-    keysMetadata: { secondaryMasterKey: { generationTime: expect.any(String) } },
-  });
+  await expect
+    .poll(() => read())
+    .toMatchObject({
+      provisioningState: 'Succeeded',
+      apiProperties: { serverVersion: '7.0' },
+      capabilities: [{ name: 'EnableMongo' }],
+      keysMetadata: { secondaryMasterKey: { generationTime: expect.any(String) } },
+    });
   await ask(`PUT ${id}/mongodbDatabases/m`, named('m'));
   await ask(`PUT ${id}/mongodbDatabases/m/collections/c`, named('c', { analyticalStorageTtl: 90 }));
   expect((await read('/mongodbDatabases/m/collections/c')).resource.analyticalStorageTtl).toBe(90);

@@ -29,6 +29,7 @@ import { WRITE_STEPS } from '../steps/write.ts';
 import { Demand, isBarrier, isLimit, records, wantedResults, withBoundedCounts, writes } from './demand.ts';
 import { withEarlyKeys } from './early-keys.ts';
 import {
+  type Flow,
   type Frame,
   firstValues,
   type Operator,
@@ -145,8 +146,20 @@ function singly(operator: Operator): Operator {
     operator(paced(input, frame.run.budget, { demand: frame.demand, size: 1, growth: 1 }), frame);
 }
 
+/** A step pulls from the one before it on the same stack, which a long traversal would overflow. */
+const STEPS_ON_STACK = 16;
+
+async function* onFreshStack(input: Flow): Flow {
+  await Promise.resolve();
+  for await (const batch of input) {
+    yield batch;
+    await Promise.resolve();
+  }
+}
+
 export class TraversalCompiler implements Compiler {
   readonly run: Run;
+  #steps = 0;
 
   constructor(run: Run) {
     this.run = run;
@@ -169,7 +182,9 @@ export class TraversalCompiler implements Compiler {
       const position = { isStart: isRoot && previous.length === 0, isRoot, previous, following, wanted };
       const built = (STEPS.get(step.name) ?? unknownMethod(step)).build(step, this, position);
       const recordsLazily = wanted < Infinity && records(step) && !isBarrier(step) && !writes(step);
-      const operator = recordsLazily ? singly(built) : built;
+      const own = recordsLazily ? singly(built) : built;
+      const operator: Operator =
+        ++this.#steps % STEPS_ON_STACK === 0 ? (input, frame) => own(onFreshStack(input), frame) : own;
       stages.push({
         operator: profiler?.measure(step.name, operator) ?? operator,
         wanted,

@@ -120,6 +120,7 @@ test.each([
 
 test('the longest allowed traversal runs', async () => {
   expect(await run(`g.inject(1)${'.is(1)'.repeat(999)}`)).toEqual([1]);
+  expect(await run(`g.inject(1, 1)${'.fold().unfold().dedup()'.repeat(332)}.limit(1)`)).toEqual([1]);
   await expect(run(`g.inject(1)${'.is(1)'.repeat(1_000)}`)).rejects.toThrow('1000 steps');
 });
 

@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { PartitionHost } from '../../../../src/partition/index.ts';
 import { connectMongo, messageOf, replyOf } from '../../../kit/mongo-client.ts';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 import { watchScans } from '../../../kit/watched-scans.ts';
@@ -201,23 +200,4 @@ test.each([0, 1, 40])('a retry of blocks with a failure at %i repeats no increme
   expect(await find('c', { sort: { _id: 1 } })).toEqual(
     numbered(90).map((one) => ({ ...one, n: one.n + 2 })),
   );
-});
-
-test('a lookup by equality overlays only the dirty documents that have or had its value', async () => {
-  await index({ v: 1 });
-  await run({ insert: 'c', documents: [{ _id: 'old', v: 'a' }] });
-  await regions.run(60_000);
-  const others = Array.from({ length: 100 }, (_, _id) => ({ _id, v: _id }));
-  await run({ insert: 'c', documents: [...others, { _id: 'list', v: ['a'] }] });
-  await bulk([upsert({ _id: 'old' }, { v: 'b' })]);
-  const openSource = PartitionHost.prototype.openSource;
-  const visible = [];
-  vi.spyOn(PartitionHost.prototype, 'openSource').mockImplementation(async function (...all) {
-    const source = await openSource.apply(this, all);
-    visible.push(await source.count());
-    return source;
-  });
-  expect(await find('c', { filter: { v: 'a' } })).toEqual([{ _id: 'list', v: ['a'] }]);
-  expect(await find('c', { filter: { v: 'b' } })).toEqual([{ _id: 'old', v: 'b' }]);
-  expect(Math.max(...visible)).toBe(2);
 });

@@ -117,7 +117,7 @@ test('rows, charges and the figures of the profiler are equal', async () => {
     expect(short).toEqual(plain);
     expect(short.batches.flatMap(({ rows }) => rows)).toEqual(scanned.cursor.firstBatch);
   });
-  await (await fc.assert(property, { numRuns: runs(800) })).finally(() => spy.mockRestore());
+  await fc.assert(property, { numRuns: runs(800) }).finally(() => spy.mockRestore());
   expect(ended).toBeGreaterThan(runs(800) / 10);
   await regions.close();
   expect(regions.failures).toEqual([]);

@@ -40,7 +40,7 @@ const tokenOf = (page) => ({ 'x-ms-continuation': page.headers['x-ms-continuatio
 test.each([
   COUNTING,
   'SELECT SUM(c.x.n) s, AVG(c.x.n) a, MIN(c.x.g) m, MAKESET(c.x.g) l FROM c',
-  'SELECT VALUE COUNT(1) + 1 FROM c WHERE c.x.n < 0',
+  'SELECT VALUE COUNT(1) + 1 FROM c WHERE c.x.n + 1 < 0',
   'SELECT c.x.g, COUNT(1) k FROM c GROUP BY c.x.g',
   'SELECT c.x.g, MAX(c.x.n) m FROM c GROUP BY c.x.g ORDER BY c.x.g DESC OFFSET 1 LIMIT 3',
   'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.x.g FROM c) d',
@@ -102,7 +102,7 @@ test('other parameters do not resume a suspended query', async () => {
 test('the JavaScript client gets no empty page among the groups of a plan', async () => {
   slowly();
   const part = 'SELECT [{"item": c.x.g}] AS groupByItems, {"k": {"item": COUNT(1)}} AS payload FROM c';
-  const pages = await client.pages(`${part} WHERE c.x.n < 0 GROUP BY c.x.g`, 9, JS('4.10.1'));
+  const pages = await client.pages(`${part} WHERE c.x.n + 1 < 0 GROUP BY c.x.g`, 9, JS('4.10.1'));
   expect(pages.length).toBeGreaterThan(1);
   for (const page of pages) expect(page).toEqual([null]);
   const own = await client.rows('SELECT VALUE [{"item": COUNT(c.x.n)}] FROM c', 9, { 'user-agent': 'other' });
