@@ -171,12 +171,9 @@ test("further names are in each region's certificate, and stay until they are gi
   expect(await run([...init, '--tls-names=db.test:443'])).toMatch(/^2 .*without a port/);
   expect(await run([...init, '--tls-names=db.test'])).toBe('0');
   expect(await run(['cluster', 'credentials', `${root}/named`, regions[1]])).toBe('0');
-  expect(['A', 'B'].map(namesOf)).toEqual([
-    ['a.test', 'db.test'],
-    ['b.test', 'db.test'],
-  ]);
+  expect(['A', 'B'].map(namesOf)).toEqual(Array(2).fill(['a.test', 'b.test', 'db.test']));
   expect(await run(['cluster', 'credentials', `${root}/named`, '--tls-names=new.test'])).toBe('0');
-  expect(namesOf('A')).toEqual(['a.test', 'new.test']);
+  expect(namesOf('A')).toEqual(['a.test', 'b.test', 'new.test']);
   const node = ['node', `--cluster=${root}/named/A.json`, '--advertise=127.0.0.1:1', '--log=file'];
   expect(await run([...node, '--etcd-key=key.pem'])).toMatch(/^1 .*--etcd-key needs/);
 }, 200_000);

@@ -78,7 +78,7 @@ test('concurrent first runs leave whole files and no others', async () => {
 
 test('each build and each set of flags has a folder, and old folders go', async () => {
   await run();
-  await run({ flags: ['--max-semi-space-size=8'] });
+  await run({ flags: ['--no-opt'] });
   expect(folders()).toHaveLength(2);
   for (let build = 0; build < 8; build++) {
     fs.writeFileSync(at('bundle.hash'), `b${build}`);

@@ -11,7 +11,7 @@ const own = ownServers();
 /** Node.js lists the modules that the server loads on its standard error. */
 async function serve(env = {}) {
   const flags = ['--port=0', '--json', '--regions=A', `--data=${own.data}`];
-  const server = new ServerProcess(flags, { NODE_DEBUG: 'esm', ...env });
+  const server = new ServerProcess(flags, { NODE_DEBUG: 'module', NODE_DISABLE_COMPILE_CACHE: '1', ...env });
   own.running.push(server);
   const client = new SqlClient(JSON.parse(await server.firstLine()).endpoint);
   own.clients.push(client);
@@ -21,7 +21,7 @@ async function serve(env = {}) {
 
 test('without an endpoint, a server loads nothing of OpenTelemetry', async () => {
   const { stderr } = await serve({ OTEL_SERVICE_NAME: 'shop-db' });
-  expect([stderr.includes('classic-level'), stderr.includes('/otlp.js')]).toEqual([true, false]);
+  expect([stderr.includes('classic-level'), stderr.includes('/otlp.cjs')]).toEqual([true, false]);
 }, 60_000);
 
 test('a collector that never answers causes one warning, and fails neither requests nor the stop', async () => {
@@ -36,5 +36,5 @@ test('a collector that never answers causes one warning, and fails neither reque
   await eventually(() => expect(server.stderr.includes('OTLP export: ')).toBe(true));
   expect(await server.stop()).toMatchObject({ code: 0 });
   expect(server.stderr.match(/OTLP export: /g)).toHaveLength(1);
-  expect(server.stderr.includes('/otlp.js')).toBe(true);
+  expect(server.stderr.includes('/otlp.cjs')).toBe(true);
 }, 60_000);
