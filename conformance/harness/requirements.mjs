@@ -1,4 +1,5 @@
 // How a suite of `external/` finds the programs and the public test data that it needs.
+import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
@@ -24,6 +25,25 @@ export function folderOnPath(program) {
 /** `source` tells the reader where to get the program. */
 export function requireProgram(program, source) {
   if (folderOnPath(program) === undefined) notRun(`${program} is not on PATH: ${source}`);
+}
+
+/** For each toolchain, the arguments that print its version, and the release that the suites need. */
+const TOOLCHAINS = {
+  cargo: { argv: ['--version'], release: '1.100', source: 'https://rustup.rs' },
+  go: { argv: ['version'], release: '1.27', source: 'https://go.dev/dl' },
+  javac: { argv: ['--version'], release: '25', source: 'https://adoptium.net' },
+  mvn: { argv: ['--batch-mode', '--version'], release: '3.10', source: 'https://maven.apache.org' },
+};
+
+/** Whether the first version that the command prints is that release or a later one. */
+export function hasRelease(program, argv, release) {
+  const version = /\d+(\.\d+)*/.exec(spawnSync(program, argv).stdout ?? '')?.[0];
+  return version !== undefined && version.localeCompare(release, 'en', { numeric: true }) >= 0;
+}
+
+export function requireToolchain(program) {
+  const { argv, release, source } = TOOLCHAINS[program];
+  if (!hasRelease(program, argv, release)) notRun(`${program} ${release} or later is not on PATH: ${source}`);
 }
 
 /**

@@ -1,5 +1,4 @@
 // The Go client. go.mod pins it, and Go downloads it at the first run.
-import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,15 +9,13 @@ import {
   runStep,
   suiteArguments,
 } from '../../harness/client-suite.mjs';
-import { notRun } from '../../harness/requirements.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 
 const module = fileURLToPath(new URL('.', import.meta.url));
 const options = suiteArguments();
 const folder = cacheFolder('go');
 
-// From 1.21 on, Go downloads the toolchain that go.mod asks for.
-const minor = /go1\.(\d+)/.exec(spawnSync('go', ['version']).stdout ?? '')?.[1] ?? 0;
-if (minor < 21) notRun('Go 1.21 or later is not on PATH: https://go.dev/dl');
+requireToolchain('go');
 runStep(module, 'go', 'mod', 'download');
 if (options.install) process.exit();
 

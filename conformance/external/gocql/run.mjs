@@ -3,10 +3,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { start } from '../../../dist/cli/library.js';
-import { notRun, requireProgram } from '../../harness/requirements.mjs';
+import { notRun, requireToolchain } from '../../harness/requirements.mjs';
 
 const GOPATH = '/usr/share/gocode';
-requireProgram('go', 'apt-get install golang-go');
+requireToolchain('go');
 if (!existsSync(`${GOPATH}/src/github.com/gocql/gocql`))
   notRun('gocql is missing: apt-get install golang-github-gocql-gocql-dev');
 const server = await start({ regions: ['West US'] });
