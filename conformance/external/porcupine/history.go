@@ -35,8 +35,8 @@ var registers = porcupine.Model{
 		}
 		return byKey
 	},
-	Init: func() interface{} { return int64(0) },
-	Step: func(state, given, seen interface{}) (bool, interface{}) {
+	Init: func() any { return int64(0) },
+	Step: func(state, given, seen any) (bool, any) {
 		value, in, out := state.(int64), given.(input), seen.(output)
 		if !in.isRead && value == in.expected {
 			return out.isUnknown || out.isApplied, in.next

@@ -174,7 +174,11 @@ export async function playWithHomes({ home, merge, verdict, run }, server, progr
   }
   const summaries = loads.map(({ api, history, applied }) => {
     // With `merge`, the writes alone must show the fault. A local read may show a write that a takeover cancels.
-    const judged = history.filter(({ outcome }) => home !== undefined || outcome !== 'read');
+    const acknowledged = history.filter(({ outcome }) => outcome === 'applied').map(({ next }) => next);
+    const lasting = new Set([ABSENT.value, ...acknowledged]);
+    const judged = history.filter(
+      ({ outcome, found }) => outcome !== 'read' || (home !== undefined && lasting.has(found)),
+    );
     const { stdout } = spawnSync(program, ['judge'], { input: JSON.stringify(judged), encoding: 'utf8' });
     assert.equal(stdout.trim(), verdict, `Porcupine's verdict on ${api} is ${stdout}`);
     const unknown = history.filter(({ outcome }) => outcome === 'unknown').length;

@@ -10,17 +10,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"log"
 	"math"
-	"math/rand"
+	"math/rand/v2"
 	"os"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/anishathalye/porcupine"
-	"github.com/gocql/gocql"
+	gocql "github.com/apache/cassandra-gocql-driver/v2"
 )
 
 const (
@@ -45,16 +44,13 @@ func connect(at port) (*gocql.Session, error) {
 	cluster.NumConns, cluster.ProtoVersion = 1, 4
 	// The default, QUORUM, would make each commit wait for other regions, also behind a cut.
 	cluster.Consistency = gocql.LocalQuorum
-	// The driver would log each connection that a fault ends.
-	cluster.Logger = log.New(io.Discard, "", 0)
 	return cluster.CreateSession()
 }
 
 func send(session *gocql.Session, in input) (out output, err error) {
 	if in.isRead {
-		// gocql has no name for SERIAL as the level of a read.
 		query := session.Query("SELECT v FROM ks.registers WHERE k = ?", in.key)
-		if err = query.Consistency(gocql.Consistency(gocql.Serial)).Scan(&out.found); errors.Is(err, gocql.ErrNotFound) {
+		if err = query.Consistency(gocql.Serial).Scan(&out.found); errors.Is(err, gocql.ErrNotFound) {
 			err = nil
 		}
 		return out, err
@@ -63,7 +59,7 @@ func send(session *gocql.Session, in input) (out output, err error) {
 	if in.expected == 0 {
 		query = session.Query("INSERT INTO ks.registers (k, v) VALUES (?, ?) IF NOT EXISTS", in.key, in.next)
 	}
-	row := map[string]interface{}{}
+	row := map[string]any{}
 	out.isApplied, err = query.MapScanCAS(row)
 	out.found, _ = row["v"].(int64)
 	return out, err
@@ -80,7 +76,7 @@ func runClient(id int, at port, isFirst bool) (history []porcupine.Operation) {
 	var session *gocql.Session
 	known := map[int]int64{}
 	for !isOver.Load() {
-		time.Sleep(time.Duration(rand.Intn(20)) * time.Millisecond)
+		time.Sleep(time.Duration(rand.IntN(20)) * time.Millisecond)
 		if session == nil {
 			if session, _ = connect(at); session == nil {
 				time.Sleep(200 * time.Millisecond)
@@ -88,12 +84,13 @@ func runClient(id int, at port, isFirst bool) (history []porcupine.Operation) {
 			}
 		}
 		key := int(applied.Load() / appliedPerKey)
-		in := input{key: key, isRead: rand.Intn(3) == 0, expected: known[key], next: values.Add(1)}
+		in := input{key: key, isRead: rand.IntN(3) == 0, expected: known[key], next: values.Add(1)}
 		call := int64(time.Since(began))
 		out, err := send(session, in)
 		end := int64(time.Since(began))
 		if err != nil {
-			session.Close()
+			// After a fault, the driver's Close can wait for its control connection forever.
+			go session.Close()
 			session = nil
 			time.Sleep(100 * time.Millisecond)
 			if in.isRead || hadNoEffect(err) {
@@ -137,11 +134,7 @@ func main() {
 	histories := make([][]porcupine.Operation, len(clients))
 	var running sync.WaitGroup
 	for id, at := range clients {
-		running.Add(1)
-		go func(id int, at port) {
-			defer running.Done()
-			histories[id] = runClient(id, at, at == ports[0])
-		}(id, at)
+		running.Go(func() { histories[id] = runClient(id, at, at == ports[0]) })
 	}
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); fmt.Println("applied") {
 		for goal := appliedAtFirst.Load() + appliedPerStep; appliedAtFirst.Load() < goal; {

@@ -11,7 +11,7 @@ import { start } from '../../../dist/cli/library.js';
 import { cacheFolder, runStep, suiteArguments } from '../../harness/client-suite.mjs';
 import { startLocalCluster } from '../../harness/local-cluster.mjs';
 import { freeze, hangStandby, switchOver } from '../../harness/postgres-events.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 import { playWithHomes } from './homes.mjs';
 
 const SCENARIO_MS_MAX = 200_000;
@@ -123,7 +123,8 @@ const SCENARIOS = {
       await during({ kind: 'cut', from: A, to: B, direction: 'one' }, post, () => serves(B));
       await serves();
       await restart(C, post, serves);
-      await isolate(A, post, () => serves(B, C));
+      // Without a majority the home refuses writes, and the others depose it.
+      await isolate(A, post, () => serves(A));
       await serves();
       await setHome(B);
     },
@@ -199,7 +200,7 @@ async function play(scenario, server, program) {
     await serves();
     load.stdin.end();
     const summary = (await lines.next()).value;
-    assert.deepEqual(await exited, [0, null], summary);
+    assert.deepEqual(await exited, [0, null], summary ?? 'the load ended without a summary');
     return summary;
   } finally {
     load.kill();
@@ -208,7 +209,7 @@ async function play(scenario, server, program) {
 
 const module = fileURLToPath(new URL('.', import.meta.url));
 const { install, on, isSelected } = suiteArguments(DEPLOYMENTS);
-requireProgram('go', 'apt-get install golang-go');
+requireToolchain('go');
 runStep(module, 'go', 'mod', 'download');
 if (install) process.exit();
 const program = join(cacheFolder('porcupine'), 'load');
