@@ -2,13 +2,13 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cacheFolder, runScenarios, runStep, suiteArguments } from '../../harness/client-suite.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 
 const options = suiteArguments({ default: { options: {}, scenarios: ['calls'] } });
 const sources = fileURLToPath(new URL('.', import.meta.url));
 const target = process.env.CARGO_TARGET_DIR ?? join(cacheFolder('rust'), 'target');
 
-requireProgram('cargo', 'https://rustup.rs');
+requireToolchain('cargo');
 runStep(sources, 'cargo', 'fetch', '--locked');
 if (options.install) process.exit();
 runStep(sources, 'cargo', 'build', '--frozen', '--target-dir', target);

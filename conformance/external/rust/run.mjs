@@ -8,13 +8,13 @@ import {
   runStep,
   suiteArguments,
 } from '../../harness/client-suite.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 
 const options = suiteArguments();
 const folder = cacheFolder('rust');
 const target = process.env.CARGO_TARGET_DIR ?? join(folder, 'target');
 
-requireProgram('cargo', 'https://rustup.rs');
+requireToolchain('cargo');
 for (const name of ['Cargo.toml', 'Cargo.lock', 'src'])
   cpSync(new URL(name, import.meta.url), join(folder, name), { recursive: true });
 runStep(folder, 'cargo', 'fetch', '--locked');
