@@ -5,7 +5,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cacheFolder, runStep } from './client-suite.mjs';
-import { notRun } from './requirements.mjs';
+import { hasRelease, notRun } from './requirements.mjs';
+
+const RELEASE = '3.15';
 
 /** The first interpreter that has the module. Without one, the process ends with the way to install it. */
 export function pythonWith(module, debianPackages) {
@@ -15,13 +17,23 @@ export function pythonWith(module, debianPackages) {
   return python ?? notRun(`Python cannot import ${module}: apt-get install ${debianPackages}`);
 }
 
+/** A `.python-version` beside the requirements names an older release, where a package has no build for the newest. */
+function interpreterFor(url) {
+  const file = new URL('.python-version', url);
+  const release = existsSync(file) ? readFileSync(file, 'utf8').trim() : RELEASE;
+  const python = process.env.PYTHON ?? `python${release}`;
+  if (!hasRelease(python, ['--version'], release)) notRun(`Python ${release} is not on PATH as ${python}`);
+  return { python, release };
+}
+
 /** Installs the packages into the suite's virtual environment unless they are there. Returns its interpreter. */
 export function installRequirements(suite, url) {
   const folder = cacheFolder(suite);
   const [python, installed] = [join(folder, 'bin/python'), join(folder, 'installed.txt')];
-  const wanted = readFileSync(url, 'utf8');
+  const base = interpreterFor(url);
+  const wanted = `# Python ${base.release}\n${readFileSync(url, 'utf8')}`;
   if (existsSync(installed) && readFileSync(installed, 'utf8') === wanted) return python;
-  runStep(folder, pythonWith('ensurepip', 'python3-venv'), '-m', 'venv', '.');
+  runStep(folder, base.python, '-m', 'venv', '--clear', '.');
   runStep(folder, python, '-m', 'pip', 'install', '--quiet', '--requirement', fileURLToPath(url));
   writeFileSync(installed, wanted);
   return python;
