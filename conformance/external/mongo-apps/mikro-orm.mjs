@@ -12,7 +12,7 @@ const Author = new EntitySchema({
     ...keys,
     email: { type: 'string', unique: true },
     balance: { type: 'number' },
-    books: { kind: '1:m', entity: 'Book', mappedBy: 'author' },
+    books: { kind: '1:m', entity: () => Book, mappedBy: 'author' },
   },
 });
 const Tag = new EntitySchema({ name: 'Tag', properties: { ...keys, name: { type: 'string' } } });
@@ -22,8 +22,8 @@ const Book = new EntitySchema({
     ...keys,
     title: { type: 'string' },
     year: { type: 'number' },
-    author: { kind: 'm:1', entity: 'Author' },
-    tags: { kind: 'm:n', entity: 'Tag' },
+    author: { kind: 'm:1', entity: () => Author },
+    tags: { kind: 'm:n', entity: () => Tag },
   },
   indexes: [{ properties: ['author', 'year'] }],
 });
@@ -33,7 +33,7 @@ const orm = await MikroORM.init({
   entities: [Author, Book, Tag],
 });
 const fresh = () => orm.em.fork();
-await orm.schema.createSchema();
+await orm.schema.create();
 
 await fresh().transactional((em) => {
   const tags = ['odd', 'even'].map((name) => em.create(Tag, { name }));
@@ -60,8 +60,8 @@ const [page, total] = await fresh().findAndCount(Book, recent, {
 });
 assert.deepEqual([page.map(({ year }) => year), total], [[2026, 2024], 10]);
 const paging = { first: 4, orderBy: { year: 'asc' } };
-const { endCursor } = await fresh().findByCursor(Book, {}, paging);
-assert.equal((await fresh().findByCursor(Book, {}, { ...paging, after: endCursor })).items[0].year, 2004);
+const { endCursor } = await fresh().findByCursor(Book, paging);
+assert.equal((await fresh().findByCursor(Book, { ...paging, after: endCursor })).items[0].year, 2004);
 
 const publish = (title, finish) =>
   fresh().transactional(async (em) => {
@@ -96,6 +96,6 @@ await fresh().upsertMany(
 assert.equal(await fresh().nativeDelete(Book, { title: /^book 1/ }), 11);
 const [{ sum }] = await fresh().aggregate(Author, [{ $group: { _id: null, sum: { $sum: '$balance' } } }]);
 assert.equal(sum, 42);
-await orm.schema.refreshDatabase();
+await orm.schema.refresh();
 assert.equal(await fresh().count(Book), 0);
 await orm.close();

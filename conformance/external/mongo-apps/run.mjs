@@ -1,6 +1,6 @@
 // Runs applications with their default options against a default server and its printed connection string.
 // Names select applications. `--mongod` runs them against a MongoDB replica set, to check the scenarios.
-// A pair of workers also runs in two distant regions.
+// A pair of workers also runs in two distant regions. `--install` only downloads and compiles.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ function commandOf(name) {
 }
 
 const { values, positionals } = parseArgs({
-  options: { mongod: { type: 'boolean' } },
+  options: { mongod: { type: 'boolean' }, install: { type: 'boolean' } },
   allowPositionals: true,
 });
 const chosen = positionals.length > 0 ? positionals : APPLICATIONS;
@@ -48,6 +48,7 @@ const install = [pathOf('../../../scripts/install.js'), pathOf('.')];
 const needsPackages = names.some((name) => ON_NODE.includes(name));
 if (needsPackages && spawnSync(process.execPath, install, { stdio: 'inherit' }).status !== 0) process.exit(1);
 const commands = names.map(commandOf);
+if (values.install) process.exit();
 const { uri } = await (values.mongod ? startReplicaSet() : startOrrery({}));
 const env = { ...process.env, BETTER_AUTH_TELEMETRY: '0', BETTER_AUTH_TELEMETRY_ENDPOINT: '' };
 let failures = 0;

@@ -6,8 +6,10 @@
   <artifactId>spring-data-mongodb-app</artifactId>
   <version>0</version>
   <dependencies>
-    <dependency><groupId>org.springframework.data</groupId><artifactId>spring-data-mongodb</artifactId><version>5.0.5</version></dependency>
-    <dependency><groupId>org.mongodb</groupId><artifactId>mongodb-driver-sync</artifactId><version>5.6.5</version></dependency>
-    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.17</version></dependency>
+    <!-- The driver comes first, so that it decides the version of its core. -->
+    <dependency><groupId>org.mongodb</groupId><artifactId>mongodb-driver-sync</artifactId><version>5.17.0</version></dependency>
+    <dependency><groupId>org.springframework.data</groupId><artifactId>spring-data-mongodb</artifactId><version>5.2.1</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.20</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-nop</artifactId><version>2.0.20</version></dependency>
   </dependencies>
 </project>
