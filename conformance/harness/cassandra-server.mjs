@@ -3,9 +3,8 @@ import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { freePort } from '../../test/kit/ports.mjs';
-import { mavenLibraries, openedPackages } from './maven.mjs';
+import { java17, mavenLibraries, openedPackages } from './maven.mjs';
 import { makeDataFolder, readyLine, startProcess } from './program.mjs';
-import { requireProgram } from './requirements.mjs';
 
 const START_MS_MAX = 180_000;
 const OPENED = [
@@ -55,7 +54,7 @@ function settingsAt(port) {
 
 /** Resolves with `stop`, the `pid`, and a driver's `contactPoint` and `localDataCenter`. The server ends with the process. */
 export async function startCassandra() {
-  requireProgram('java', "a JDK 17, such as Debian's default-jdk-headless");
+  const java = java17();
   const libraries = mavenLibraries('cassandra');
   const [folder, port] = [await makeDataFolder(), await freePort(10)];
   const [config, logging] = ['cassandra.yaml', 'logback.xml'].map((name) => join(folder, name));
@@ -73,7 +72,7 @@ export async function startCassandra() {
   const jamm = readdirSync(libraries).find((name) => name.startsWith('jamm-'));
   for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
   const server = startProcess([
-    ...['java', '-Xmx1g', `-javaagent:${join(libraries, jamm)}`, ...openedPackages(OPENED)],
+    ...[java, '-Xmx1g', `-javaagent:${join(libraries, jamm)}`, ...openedPackages(OPENED)],
     ...Object.entries(properties).map(([name, value]) => `-D${name}=${value}`),
     ...['-cp', join(libraries, '*'), 'org.apache.cassandra.service.CassandraDaemon'],
   ]);

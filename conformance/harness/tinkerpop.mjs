@@ -1,32 +1,20 @@
 // Apache TinkerPop from its Maven artifacts: Gremlin Server with an empty TinkerGraph, and the Java driver.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import { freePort } from '../../test/kit/ports.mjs';
-import { cacheFolder, runStep } from './client-suite.mjs';
-import { requireProgram } from './requirements.mjs';
+import { mavenLibraries } from './maven.mjs';
+import { requireToolchain } from './requirements.mjs';
 
-const POM = fileURLToPath(new URL('../external/gremlin-server/pom.xml', import.meta.url));
-const COPY_LIBRARIES = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies';
 const SERIALIZERS = ['GraphSONMessageSerializerV3', 'GraphBinaryMessageSerializerV1'];
 
 /** Downloads the libraries unless they are there, and returns their class path. */
 export function installTinkerPop() {
-  requireProgram('java', "a JDK 17 or later, such as Debian's default-jdk-headless");
-  const folder = cacheFolder('tinkerpop');
-  const [libraries, installed] = [join(folder, 'lib'), join(folder, 'installed.xml')];
-  const wanted = readFileSync(POM, 'utf8');
-  if (!existsSync(installed) || readFileSync(installed, 'utf8') !== wanted) {
-    requireProgram('mvn', "Debian's maven");
-    rmSync(libraries, { recursive: true, force: true });
-    runStep(dirname(POM), 'mvn', '--batch-mode', '--quiet', COPY_LIBRARIES, `-DoutputDirectory=${libraries}`);
-    writeFileSync(installed, wanted);
-  }
-  return join(libraries, '*');
+  requireToolchain('javac');
+  return join(mavenLibraries('gremlin-server'), '*');
 }
 
 /** YAML includes JSON. */

@@ -4,17 +4,14 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { start } from '../../../dist/cli/library.js';
 import { createGraph, KEY } from '../../harness/gremlin.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { NETTY_FLAGS } from '../../harness/maven.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 import { installTinkerPop } from '../../harness/tinkerpop.mjs';
 
 const SOURCE = fileURLToPath(new URL('Driver.java', import.meta.url));
-const SETTINGS = [
-  '-XX:TieredStopAtLevel=1',
-  '-Dfile.encoding=UTF-8',
-  '-Dorg.slf4j.simpleLogger.defaultLogLevel=off',
-];
+const SETTINGS = [...NETTY_FLAGS, '-XX:TieredStopAtLevel=1', '-Dorg.slf4j.simpleLogger.defaultLogLevel=off'];
 
-requireProgram('javac', "a JDK 17 or later, such as Debian's default-jdk-headless");
+requireToolchain('javac');
 const classPath = installTinkerPop();
 if (process.argv.includes('--install')) process.exit();
 

@@ -8,7 +8,8 @@
   <dependencies>
     <dependency><groupId>com.azure</groupId><artifactId>azure-cosmos</artifactId><version>4.81.0</version></dependency>
     <dependency><groupId>com.azure</groupId><artifactId>azure-spring-data-cosmos</artifactId><version>7.3.0</version></dependency>
-    <dependency><groupId>com.azure</groupId><artifactId>azure-data-tables</artifactId><version>12.5.9</version></dependency>
-    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>1.7.36</version></dependency>
+    <dependency><groupId>com.azure</groupId><artifactId>azure-data-tables</artifactId><version>12.6.1</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-api</artifactId><version>2.0.20</version></dependency>
+    <dependency><groupId>org.slf4j</groupId><artifactId>slf4j-simple</artifactId><version>2.0.20</version></dependency>
   </dependencies>
 </project>

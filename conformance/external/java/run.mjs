@@ -12,8 +12,8 @@ import {
   runStep,
   suiteArguments,
 } from '../../harness/client-suite.mjs';
-import { mavenLibraries } from '../../harness/maven.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { mavenLibraries, NETTY_FLAGS } from '../../harness/maven.mjs';
+import { requireToolchain } from '../../harness/requirements.mjs';
 
 const MULTI_WRITE = [
   'concurrency',
@@ -49,7 +49,7 @@ const [libraries, classes, trustStore] = ['lib', 'classes', 'trust.p12'].map((na
 const classPath = [classes, join(libraries, '*')].join(delimiter);
 const TRUST = [`-Djavax.net.ssl.trustStore=${trustStore}`, '-Djavax.net.ssl.trustStorePassword=changeit'];
 
-requireProgram('javac', "a JDK 17 or later, such as Debian's default-jdk-headless");
+requireToolchain('javac');
 mavenLibraries('java');
 if (options.install) process.exit();
 const { source, printed } = firstProgram('java', 'System.getenv("COSMOS_ENDPOINT")');
@@ -89,7 +89,7 @@ function java(settings, ...argv) {
   // Without the first setting the client asks a cloud's metadata address which machine it runs on.
   const quiet = ['-DCOSMOS.DISABLE_IMDS_ACCESS=true', '-Dorg.slf4j.simpleLogger.defaultLogLevel=off'];
   const quick = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC'];
-  return ['java', ...quiet, ...quick, ...settings, '-cp', classPath, ...argv];
+  return ['java', ...NETTY_FLAGS, ...quiet, ...quick, ...settings, '-cp', classPath, ...argv];
 }
 
 function compile(firstSource) {
@@ -98,6 +98,6 @@ function compile(firstSource) {
   const first = join(folder, 'Shop.java');
   writeFileSync(first, firstSource);
   const files = readdirSync(sources, { recursive: true }).filter((name) => name.endsWith('.java'));
-  const flags = ['-encoding', 'UTF-8', '-proc:none', '-nowarn', '-cp', classPath, '-d', classes];
+  const flags = ['-nowarn', '-cp', classPath, '-d', classes];
   runStep(sources, 'javac', '-J-XX:TieredStopAtLevel=1', ...flags, first, ...files);
 }
