@@ -85,16 +85,26 @@ jobs:
         with:
           go-version-file: conformance/external/go/go.mod
           cache-dependency-path: conformance/external/go/go.sum
-      - uses: dtolnay/rust-toolchain@1.95.0
+      - uses: dtolnay/rust-toolchain@1.100.0
+      # The last version is the default.
+      - uses: actions/setup-java@v4.7.1
+        with:
+          distribution: temurin
+          java-version: |
+            17
+            25
+      - uses: stCarolas/setup-maven@v5
+        with:
+          maven-version: 3.10.3
       - uses: mamba-org/setup-micromamba@v2.0.5
         with:
           init-shell: none
       - name: Install the clients and peer servers
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends azure-cli golang-go golang-github-gocql-gocql-dev \
+          apt-get install -y -qq --no-install-recommends azure-cli golang-github-gocql-gocql-dev \
             python3-azure python3-azure-cosmos python3-cassandra python3-lz4 python3-pymongo python3-venv \
-            default-jdk-headless maven etcd-server postgresql prometheus wine wine64
+            etcd-server postgresql prometheus wine wine64
           bash -c '. .ci/steps.sh && install_patroni'
           npm install --global azurite@3.35.0 mongosh@2.12.0
           python3 -m venv "$RUNNER_TEMP/cqlsh"
@@ -102,6 +112,10 @@ jobs:
           micromamba create -y -p "$RUNNER_TEMP/conda" -c conda-forge \
             mongodb=7.0.34 mongo-tools=100.13.0 kubernetes-helm=4.2.0
           ln -s "$RUNNER_TEMP"/conda/bin/mongo* "$RUNNER_TEMP/conda/bin/helm" "$RUNNER_TEMP/cqlsh/bin/cqlsh" /usr/local/bin
+          for release in 3.14 3.15; do
+            micromamba create -y -p "$RUNNER_TEMP/python$release" -c conda-forge "python=$release"
+            ln -s "$RUNNER_TEMP/python$release/bin/python$release" /usr/local/bin
+          done
       # Public test data is not part of this repository. Without it, the last lines list its suites as not run.
       - name: Unpack the archive that the repository variable TEST_DATA_URL names
         if: vars.TEST_DATA_URL != ''
@@ -112,7 +126,7 @@ jobs:
           curl --fail --location "$TEST_DATA_URL" | tar -xz -C "$RUNNER_TEMP/data"
       - run: git config --global --add safe.directory '*'
       - run: npm ci
-      - run: npm run test:external all -- "$RUNNER_TEMP/data"
+      - run: JAVA_17_HOME="$JAVA_HOME_17_X64" npm run test:external all -- "$RUNNER_TEMP/data"
 
   image:
     name: Images and the action
