@@ -10,7 +10,7 @@ interface SdkVersion {
   readonly sdk: Sdk;
 }
 
-const NEWEST: SdkVersion = { version: '4.10.1', module: '@azure/cosmos', sdk: current };
+const NEWEST: SdkVersion = { version: '4.10.4', module: '@azure/cosmos', sdk: current };
 const OLDEST: SdkVersion = { version: '4.9.3', module: 'cosmos-4-9', sdk: previous as unknown as Sdk };
 
 /** The unmodified client in both supported versions, unless a project of vitest.config.ts picks one. */
