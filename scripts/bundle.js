@@ -31,6 +31,11 @@ function escapeChunks(_options, files) {
     if (file.type === 'chunk') file.code = escapeWideCharacters(file.code);
 }
 
+/** OpenTelemetry's ES modules load gRPC by `createRequire`, which would miss the bundled copy. */
+function resolveAsCommonJs(id, importer) {
+  return id.startsWith('@opentelemetry/') ? this.resolve(id, importer, { kind: 'require-call' }) : undefined;
+}
+
 /** The library runs in its user's process, which gets no cache and no handler of its exit. */
 function moduleOf({ name, fileName, exports }) {
   const body =
@@ -53,7 +58,10 @@ const { output } = await build({
   platform: 'node',
   external: (id, importer) => isInstalled(id) && !isInPackage(importer),
   treeshake: { moduleSideEffects: (id) => !ONLY_IF_USED.test(id) },
-  plugins: [{ name: 'escape-chunks', generateBundle: escapeChunks }],
+  plugins: [
+    { name: 'escape-chunks', generateBundle: escapeChunks },
+    { name: 'common-js', resolveId: resolveAsCommonJs },
+  ],
   output: {
     dir: 'dist/cli',
     format: 'cjs',

@@ -38,7 +38,7 @@ const QUERIES = [
 
 const server = TestedServer.during();
 
-describe.each(SDKS)('clients of version $version while ranges are split and merged', ({ sdk }) => {
+describe.each(SDKS)('clients of version $version while ranges are split and merged', ({ sdk, version }) => {
   let client: CosmosClient;
 
   beforeAll(() => {
@@ -116,7 +116,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
       expect(sorted(rest)).toEqual(sorted(rows.slice(given)));
       outcomes.add('answered');
     }
-    expect(outcomes).toEqual(new Set(['answered', 'refused']));
+    expect(outcomes).toEqual(new Set(version === '4.9.3' ? ['answered', 'refused'] : ['answered']));
   });
 
   /** With a new iterator for each page, as a web application reads, or with one for all. */
@@ -203,7 +203,7 @@ describe.each(SDKS)('clients of version $version while ranges are split and merg
     for (const container of [made, newcomer]) {
       const after = await Promise.all(tokens.map((token) => restOf(container, token)));
       for (const [at, rest] of after.entries())
-        if (rest !== 400) expect(sorted(rest)).toEqual(sorted(before[at]));
+        if (rest !== 400 || version !== '4.9.3') expect(sorted(rest)).toEqual(sorted(before[at]));
     }
   });
 

@@ -123,16 +123,19 @@ function bm25(
 }
 
 /** Reciprocal rank fusion over all rows; equal scores have one rank. */
-function fused(components: readonly ReadonlyMap<string, number>[], weights?: readonly number[]): string[] {
+function fusedBy(places: ReadonlyMap<string, bigint> | undefined, components, weights?): string[] {
   const total = new Map<string, number>(ROWS.map(({ id }) => [id, 0]));
+  const byPlace = (a, b) => (places === undefined ? 0 : Number(places.get(b) - places.get(a)));
   components.forEach((scores, component) => {
-    const distinct = [...new Set(scores.values())].sort((a, b) => b - a);
-    for (const { id } of ROWS) {
-      const rank = distinct.indexOf(scores.get(id) ?? 0) + 1;
-      total.set(id, (total.get(id) ?? 0) + (weights?.[component] ?? 1) / (60 + rank));
+    const scoreOf = (id) => scores.get(id) ?? 0;
+    const sorted = [...total.keys()].sort((a, b) => scoreOf(b) - scoreOf(a) || byPlace(a, b));
+    const distinct = [...new Set(sorted.map(scoreOf))];
+    for (const [at, id] of sorted.entries()) {
+      const rank = 1 + (places === undefined ? distinct.indexOf(scoreOf(id)) : at);
+      total.set(id, total.get(id) + (weights?.[component] ?? 1) / (60 + rank));
     }
   });
-  return [...total].sort((a, b) => b[1] - a[1]).map(([id]) => id);
+  return [...total].sort((a, b) => b[1] - a[1] || byPlace(a[0], b[0])).map(([id]) => id);
 }
 
 const POLICIES = {
@@ -163,7 +166,7 @@ const POLICIES = {
 
 const server = TestedServer.shared();
 
-describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
+describe.each(SDKS)('@azure/cosmos $version', ({ sdk, version }) => {
   let indexed: Container;
   let plain: Container;
 
@@ -282,6 +285,12 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk }) => {
     test('ranked by two texts and a vector, fused', async () => {
       const near = new Map(ROWS.map((row) => [row.id, similarity('cosine', row.cosine, QUERY)]));
       const components = [bm25('text', ['lake']), bm25('title', ['garden', 'winter']), near];
+      // 4.9.3 gives equal scores one rank. The newer client ranks them by their resource ids.
+      const { resources } = await container().items.readAll().fetchAll();
+      const placeOf = ({ _rid }) => Buffer.from(_rid.replaceAll('-', '/'), 'base64').readBigUInt64LE(8);
+      const places =
+        version === '4.9.3' ? undefined : new Map(resources.map((one) => [one.id, placeOf(one)]));
+      const fused = (scores, weights?) => fusedBy(places, scores, weights);
       const scores = (weights: string) =>
         'SELECT TOP 10 c.id, c.text FROM c ORDER BY RANK RRF(FullTextScore(c.text, "lake"), ' +
         `FullTextScore(c.title, "garden", "winter"), ${asked('cosine')}${weights})`;

@@ -13,6 +13,7 @@ const JAVA = /azsdk-java-cosmos\//;
 const JAVASCRIPT = /azure-cosmos-js\//;
 const JAVASCRIPT_FROM_4 = /azure-cosmos-js\/(?![0-3]\.)/;
 const JAVASCRIPT_BEFORE_4_10_1 = /azure-cosmos-js\/(?:[0-3]\.|4\.\d\.|4\.10\.0)/;
+const JAVASCRIPT_BEFORE_4_10_4 = /azure-cosmos-js\/(?:[0-3]\.|4\.\d\.|4\.10\.[0-3]\b)/;
 /** The asynchronous client appends `-async`. */
 const PYTHON = /azsdk-python-cosmos/;
 const RUST = /azsdk-rust-cosmos/;
@@ -81,11 +82,11 @@ const TRAITS = {
   // Pages of queries
 
   /** Retries a range forever after 410/1002, so the server follows splits and merges (merged-order.ts). */
-  retriesGoneRange: [JAVASCRIPT],
+  retriesGoneRange: [JAVASCRIPT_BEFORE_4_10_4],
   /** Repeats or loses rows after 410/1002, so the server keeps serving the former range (python-pages.ts). */
   restartsGoneRange: [PYTHON],
   /** Makes tokens of its own, which it misreads after a merge (query-control-tokens.ts). */
-  hasQueryControlTokens: [JAVASCRIPT],
+  hasQueryControlTokens: [JAVASCRIPT_BEFORE_4_10_4],
   /** Takes an empty page of groups for the last one (empty-pages.ts). */
   endsAtEmptyGroups: [JAVASCRIPT_FROM_4],
   /** Takes an empty page of a ranking for the last one (empty-pages.ts). */

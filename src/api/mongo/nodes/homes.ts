@@ -35,6 +35,9 @@ import {
   vouchedFor,
 } from './relayed-command.ts';
 
+/** The client's own limit must end a command first, because a driver repeats one that has only timed out. */
+const LIMIT_MARGIN_MS = 50;
+
 export interface ForwardedCommand {
   readonly payload: Buffer;
   readonly client: Client;
@@ -159,7 +162,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const isTransaction = command.has('autocommit');
   const session = isTransaction || transactions.size > 0 ? (sessionOf(command.get('lsid')) ?? '') : '';
   const txnNumber = toNumber(command.get('txnNumber'));
-  const timeoutMs = maxTimeOf(command) ?? TIMEOUT_MS_DEFAULT;
+  const limitMs = maxTimeOf(command) ?? TIMEOUT_MS_DEFAULT;
+  const timeoutMs = limitMs + LIMIT_MARGIN_MS;
   const known = transactions.get(session);
   if (known !== undefined && known.userId !== request.client.userId)
     return Promise.reject(new MongoError('Unauthorized', 'The session belongs to another user'));
@@ -193,7 +197,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     startedMs: services.runtime.nowMs(),
     isOpen: true,
   };
-  const endMs = services.runtime.monotonicMs() + timeoutMs;
+  const endMs = services.runtime.monotonicMs() + limitMs;
   const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
   const message = { ...messageOf(request), ...(advice?.decided && { anchor: advice.decided }) };
   const sending = forwarder.send<Answer>('mongo', subject, message, {
