@@ -5,6 +5,15 @@
   <groupId>orrery</groupId>
   <artifactId>tinkerpop</artifactId>
   <version>0</version>
+  <!-- The server's own Groovy, 4.0.25, cannot read the classes of Java 25. -->
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>org.apache.groovy</groupId><artifactId>groovy-bom</artifactId><version>4.0.32</version>
+        <type>pom</type><scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency><groupId>org.apache.tinkerpop</groupId><artifactId>gremlin-server</artifactId><version>3.8.1</version></dependency>
     <dependency><groupId>org.apache.tinkerpop</groupId><artifactId>tinkergraph-gremlin</artifactId><version>3.8.1</version></dependency>
