@@ -186,11 +186,13 @@ async def policies(client):
     for phrase, ids in [('"red"', []), ('"bycycle"', []), ('{"term": "bycycle", "distance": 2}', ["a"])]:
         check(await listed(query(container, f"SELECT VALUE c.id FROM c WHERE FullTextContains(c.t, {phrase})")), ids)
 
-    # A write ignores If-None-Match.
-    await call(container.upsert_item, {"id": "a", "pk": "a", "n": 1}, match_condition=MatchConditions.IfMissing)
+    # A write fails if its If-None-Match is * or names the item's version.
     read = await call(container.read_item, "a", "a")
-    check(read["n"], 1)
-    await call(container.upsert_item, {**read, "n": 2}, etag=read["_etag"], match_condition=MatchConditions.IfModified)
+    changed = {"etag": read["_etag"], "match_condition": MatchConditions.IfModified}
+    for condition in [{"match_condition": MatchConditions.IfMissing}, changed]:
+        check(await status_of(call(container.upsert_item, {**read, "n": 1}, **condition)), 412)
+    await call(container.upsert_item, {**read, "n": 1})
+    await call(container.upsert_item, {**read, "n": 2}, **changed)
     check((await call(container.read_item, "a", "a"))["n"], 2)
 
     for kind, is_autoscale in [("autopilot", True), ("manual-throughput", False)]:
