@@ -16,7 +16,8 @@ const LIMIT_MS = 10;
 const PASSES = 3;
 /** Each step has this share of the rate of the one before, beginning from the rate at full load. */
 const STEP = 0.85;
-const RATE_MIN = 500;
+/** A step at this rate takes two and a half minutes. */
+const RATE_MIN = 2_000;
 
 /** Returns `{ rates }`, with a row for each server. @param {import('../parts.mjs').Settings} settings */
 export async function measureTopRate(regions, settings) {

@@ -42,6 +42,8 @@ async function measure(count: number) {
     const idle = await countTraffic(cluster, WINDOW_MS);
     const victim = ordinary.pop();
     const restart = await countTraffic(cluster, WINDOW_MS, async () => {
+      // After a crash, the node would get its shard back only much later.
+      await cluster.running.get(victim).host.close();
       cluster.crash(victim);
       await cluster.sleep(3_000);
       await cluster.start(victim);
