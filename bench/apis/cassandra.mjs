@@ -66,7 +66,7 @@ async function warmUp(run, operations, seconds) {
 /** @param {number} rows @param {import('../parts.mjs').Settings} settings */
 export async function measureCassandra(rows, settings) {
   const comparison = new Comparison(`Cassandra, ${number(rows, 0)} rows`, 'Cassandra', settings);
-  const skipped = comparison.skipWithout('mvn');
+  const skipped = comparison.skipWithoutCassandra();
   if (skipped) return skipped;
   const firsts = Array.from({ length: rows / PARTITION_SIZE }, (_, index) => index * PARTITION_SIZE);
   const scattered = (n) => (n * 7919) % rows;

@@ -107,7 +107,8 @@ const APIS = {
 export async function measureYcsb(api, records, settings) {
   const { peer, program, start } = APIS[api];
   const comparison = new Comparison(`YCSB on ${api}, ${number(records, 0)} records`, peer, settings);
-  const skipped = comparison.skipWithout('go-ycsb', program);
+  const skipped =
+    comparison.skipWithout('go-ycsb', program) || (api === 'Cassandra' && comparison.skipWithoutCassandra());
   if (skipped) return skipped;
   const { seconds } = settings;
   const targets = await start(records);

@@ -37,6 +37,11 @@ export class Comparison {
     return { ...this.#figures, skipped: reason };
   }
 
+  /** As `skip` if Cassandra's server cannot start, and otherwise undefined. */
+  skipWithoutCassandra() {
+    return process.env.JAVA_17_HOME ? this.skipWithout('mvn') : this.skip('JAVA_17_HOME is not set');
+  }
+
   /** As `skip` if a program is missing, and otherwise undefined. @param {string[]} programs */
   skipWithout(...programs) {
     const missing = programs.find((program) => folderOnPath(program) === undefined);

@@ -183,6 +183,7 @@ test('a Cassandra row is created, edited and deleted', async () => {
   await see('"radius": null');
   await type('Item', row(1188));
   await click('Save in West US');
+  await page.locator('td', { hasText: '1188' }).waitFor();
   await click('Compare regions');
   await see('All regions agree');
   await see('"radius": 1188');

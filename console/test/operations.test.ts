@@ -362,7 +362,7 @@ test('25 regions have names on a map that zooms, a matrix, and one card for equa
   await visit('map', {}, many);
   await see('25 of 25 online');
   const tags = page.locator('.world .tag');
-  expect(await tags.allTextContents()).toEqual(regions);
+  expect(await tags.allTextContents()).toEqual(regions.with(0, `${regions[0]} · decider`));
   const overlaps = () =>
     tags.evaluateAll((all) => {
       const boxes = all.map((tag) => tag.getBoundingClientRect());
