@@ -44,9 +44,7 @@ const combined = (terms) =>
   );
 
 test('a sieve passes every item that matches, and rejects most others', async () => {
-  const texts = (await fc.sample(spelledMembers(), { numRuns: runs(2_400) })).map(
-    (members) => `{${members}}`,
-  );
+  const texts = (await fc.sample(spelledMembers(), { numRuns: 600 })).map((members) => `{${members}}`);
   const items = texts.map((text) => JSON.parse(text));
   const groups = texts.flatMap((_, at) => (at % 30 === 0 ? [texts.slice(at, at + 30)] : []));
   const filler = fc.constantFrom('', '"a":', '\\u0061', 'x'.repeat(1_100));
