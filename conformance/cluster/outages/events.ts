@@ -139,10 +139,11 @@ export const EVENTS = {
     title: 'Ranges move to another shard',
     isPlanned: true,
     async strike(setUp) {
-      // Each shard gives the other one range of every container.
-      for (const { shard, ranges } of await setUp.manage('GET', '/shards'))
+      // Each shard gives the next one range of every container.
+      const shards = await setUp.manage('GET', '/shards');
+      for (const { shard, ranges } of shards)
         for (const [container, [range]] of Object.entries(ranges))
-          await setUp.manage('POST', '/move', { container, range, shard: 1 - shard });
+          await setUp.manage('POST', '/move', { container, range, shard: (shard + 1) % shards.length });
     },
   },
   'move-home': {
