@@ -77,8 +77,8 @@ export const WORKLOADS = [
     rows: [
       ...LOAD,
       { name: 'cached read', call: read, warmUp: 6_400, count: 19_200 },
-      { name: 'small query', call: query, warmUp: 6_400, count: 9_600 },
-      { name: 'scan of 2,000 items', call: scan, warmUp: 40, count: 120, wave: 1 },
+      { name: 'small query', call: query, warmUp: 25_600, count: 19_200 },
+      { name: 'scan of 2,000 items', call: scan, warmUp: 400, count: 240, wave: 1 },
       {
         name: 'upsert, one region',
         call: upsert,
