@@ -16,8 +16,8 @@ const LIMIT_MS = 10;
 const PASSES = 3;
 /** Each step has this share of the rate of the one before, beginning from the rate at full load. */
 const STEP = 0.85;
-/** A step at this rate takes two and a half minutes. */
-const RATE_MIN = 2_000;
+/** A step at this rate takes five minutes. */
+const RATE_MIN = 1_000;
 
 /** Returns `{ rates }`, with a row for each server. @param {import('../parts.mjs').Settings} settings */
 export async function measureTopRate(regions, settings) {

@@ -10,8 +10,6 @@ import type { PartitionReader } from '../partition-reader.ts';
 
 /** Up to this many reads cost less on this thread than a hop to the thread pool does. */
 const SYNC_READS_MAX = 4;
-/** Up to this many cached documents are copied, because a view keeps its slab's holes from being filled. */
-const COPIES_MAX = 4;
 
 /** `areCached` samples this many numbers of a batch. */
 const SAMPLE_SIZE = 16;
@@ -64,7 +62,8 @@ export class DocumentLoader {
    */
   async load(numbers: readonly (Incarnation | undefined)[]): Promise<(StoredDocument | undefined)[]> {
     const misses: { number: Incarnation; place: number }[] = [];
-    const as = numbers.length > COPIES_MAX ? 'view' : 'copy';
+    // A view keeps its slab's holes from being filled, but copies of several documents slow a query down.
+    const as = numbers.length > 1 ? 'view' : 'copy';
     const documents = numbers.map((number, place) => {
       if (number === undefined) return undefined;
       const cached = this.#cache.document(number, this.#flushes, as);
