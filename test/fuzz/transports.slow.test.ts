@@ -198,7 +198,7 @@ test('the frames of peers are cut from the stream, and decoded or refused', () =
     ],
     feed(input, mutator) {
       const socket = new FakeSocket();
-      const channel = new TcpChannel(socket);
+      const channel = new TcpChannel(socket, 'listener');
       const frames = [input];
       channel.onFrame((frame) => frames.push(frame));
       for (const chunk of mutator.chunks(input)) socket.receive(chunk);

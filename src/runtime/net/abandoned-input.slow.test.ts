@@ -6,6 +6,7 @@ import { WebSocket } from 'ws';
 import { listenHttp } from '../http/node-http.ts';
 import { createClusterCertificate } from '../tls/cluster-certificates.ts';
 import { listenConnections } from './connection-listener.ts';
+import { createTcpNetwork } from './node-network.ts';
 import { createTlsNetwork, NODE_TLS_NAME } from './tls-network.ts';
 
 const host = '127.0.0.1';
@@ -92,4 +93,22 @@ test('after a freeze, a request runs only if its sender still waits', async () =
   for (const { kind, patient } of clients) patient.send(`after ${kind}`);
   await expectOnly('after');
   for (const { patient } of clients) patient.close();
+});
+
+test('after a freeze, a caller gets the last reply of a channel that has closed', async () => {
+  const network = createTcpNetwork('secret');
+  const listener = await network.listen(`${host}:0`, (channel) =>
+    channel.onFrame((frame) => {
+      channel.send(frame);
+      channel.close();
+      freeze();
+    }),
+  );
+  onTestFinished(() => listener.close());
+  const channel = await network.connect(listener.address);
+  const replies = [];
+  channel.onFrame((frame) => replies.push(String(frame)));
+  channel.send(Buffer.from('echo'));
+  await new Promise((resolve) => channel.onClose(resolve));
+  expect(replies).toEqual(['echo']);
 });

@@ -3,6 +3,7 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { assert, sameSecret } from '../../base/index.ts';
 import { followsStall, unlessAbandoned } from './abandoned-input.ts';
 import { processAnonymousConnections } from './anonymous-connections.ts';
+import type { Side } from './certificate-proof.ts';
 import type { Channel, Network } from './network.ts';
 
 /** Longest frame that is sent or accepted, in bytes. */
@@ -38,7 +39,7 @@ export function createTcpNetwork(secret: string): Network {
           socket.removeAllListeners('timeout');
           socket.off('error', fail);
           socket.write(proofOf(secret, 'caller', port));
-          resolve(new TcpChannel(socket, proofOf(secret, 'listener', port)));
+          resolve(new TcpChannel(socket, 'caller', proofOf(secret, 'listener', port)));
         });
       });
     },
@@ -77,7 +78,7 @@ function admit(socket: Socket, secret: string, accept: (channel: Channel) => voi
   const anonymous = processAnonymousConnections().admit(socket);
   const timer = setTimeout(() => socket.destroy(), PROOF_TIMEOUT_MS);
   socket.once('close', () => clearTimeout(timer));
-  const channel = new TcpChannel(socket, proofOf(secret, 'caller', port), () => {
+  const channel = new TcpChannel(socket, 'listener', proofOf(secret, 'caller', port), () => {
     clearTimeout(timer);
     anonymous.leave();
     socket.write(proofOf(secret, 'listener', port));
@@ -127,14 +128,17 @@ function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void
 export class TcpChannel implements Channel {
   readonly #socket: Socket;
   readonly #frames = new FrameReader();
+  /** A caller gets only replies, which count even if their sender has closed since. */
+  readonly #getsRequests: boolean;
   #isProven = false;
   #isClosed = false;
   #onFrame: ((frame: Buffer) => void) | undefined;
   #onClose: (() => void) | undefined;
 
   /** No frame is delivered or sent before the peer's `proof` has arrived. Mutual TLS needs no proof. */
-  constructor(socket: Socket, proof?: Buffer, onProven?: () => void) {
+  constructor(socket: Socket, side: Side, proof?: Buffer, onProven?: () => void) {
     this.#socket = socket;
+    this.#getsRequests = side === 'listener';
     // A 'close' event follows every error, and is handled below.
     socket.on('error', () => undefined);
     socket.on('end', () => socket.destroy());
@@ -203,7 +207,7 @@ export class TcpChannel implements Channel {
     if (handler === undefined || !this.#isProven) return;
     // A socket without a `data` listener does not flow, so earlier input is still buffered in it.
     this.#socket.on('data', (chunk: Buffer) => {
-      if (!followsStall()) return this.#receive(chunk, handler);
+      if (!this.#getsRequests || !followsStall()) return this.#receive(chunk, handler);
       unlessAbandoned(
         this.#socket,
         () => this.#receive(chunk, handler),

@@ -127,7 +127,7 @@ class TlsChannel extends TcpChannel {
   #isEscaped = false;
 
   constructor(socket: TLSSocket, credentials: MutualTls, side: Side) {
-    super(socket);
+    super(socket, side);
     this.#socket = socket;
     this.#credentials = credentials;
     this.#side = side;
