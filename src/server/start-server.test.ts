@@ -31,7 +31,8 @@ test("the process ends when the account's log cannot be written", async () => {
   const answer = await fetch(`${server.management}account`, { method: 'PATCH', body });
   await answer.text();
   await server.close();
-  expect(answer.status).toBe(408);
+  // If a write in the background has met the failure first, the change was not attempted.
+  expect(answer.status).toBeOneOf([408, 503]);
   expect(exit.mock.calls).toEqual([[1]]);
   expect(lines.join()).toMatch(/^stopping: .*EIO/);
 });
