@@ -27,7 +27,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   backup: ['region', 'api', 'account', 'partition', 'resource', 'log', 'causality', 'runtime'],
   deployment: below('deployment'),
   region: below('region'),
-  config: ['account'],
+  config: ['monitor', 'account'],
   api: [
     'monitor',
     'engine',
@@ -122,7 +122,13 @@ const BANNED: readonly Ban[] = [
   },
   {
     text: /\.strict\b(?!\.ts)|(?:const|\() ?\{[^{}]*\bstrict\b[^{}]*\}(?: =|:)/,
-    only: ['config', 'region/region-apis.ts', 'engine/strict-refusals.ts', 'api/management', 'api/provider'],
+    only: [
+      'config',
+      'region/clients/region-apis.ts',
+      'engine/strict-refusals.ts',
+      'api/management',
+      'api/provider',
+    ],
     use: 'refusesStrictly, which also tells orrery report, or imitatesAzure',
   },
   {

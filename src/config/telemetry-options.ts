@@ -1,25 +1,10 @@
 /** Decides from the standard OTEL_* variables what is exported. OpenTelemetry's SDK reads the others. */
+import type { OtlpProtocol, TelemetrySettings } from '../monitor/index.ts';
 import type { Environment } from './flags.ts';
 
-const PROTOCOLS = ['http/protobuf', 'http/json', 'grpc'] as const;
-type Protocol = (typeof PROTOCOLS)[number];
+const PROTOCOLS: readonly OtlpProtocol[] = ['http/protobuf', 'http/json', 'grpc'];
 
-export interface TelemetryOptions {
-  /** Undefined: the signal is off. */
-  readonly traces: Protocol | undefined;
-  readonly metrics: Protocol | undefined;
-  readonly metricIntervalMs: number;
-  readonly metricTimeoutMs: number;
-  /** Counters and histograms are exported as increases. */
-  readonly isDelta?: boolean;
-  /** The share of requests that are traced. With `followsParent`, a request's `traceparent` decides first. */
-  readonly sampling: { readonly ratio: number; readonly followsParent: boolean };
-  readonly spanBatches: {
-    readonly scheduledDelayMillis: number;
-    readonly exportTimeoutMillis: number;
-    readonly maxQueueSize: number;
-    readonly maxExportBatchSize: number;
-  };
+export interface TelemetryOptions extends TelemetrySettings {
   /** Other programs share these variables, so a value that Orrery cannot use does not fail a start. */
   readonly warnings: readonly string[];
 }
@@ -29,7 +14,7 @@ export function readTelemetryOptions(env: Environment): TelemetryOptions {
   const isDisabled = env.OTEL_SDK_DISABLED?.trim().toLowerCase() === 'true';
   const traces = isDisabled ? undefined : readSignal(env, 'TRACES', warnings);
   const metrics = isDisabled ? undefined : readSignal(env, 'METRICS', warnings);
-  const readCount = (signal: Protocol | undefined, name: string, standard: number): number => {
+  const readCount = (signal: OtlpProtocol | undefined, name: string, standard: number): number => {
     const text = env[name]?.trim();
     if (!text || signal === undefined) return standard;
     if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
@@ -79,7 +64,7 @@ function readSampling(env: Environment, warnings: string[]): TelemetryOptions['s
 }
 
 /** No warning echoes an endpoint, which may hold a password. */
-function readSignal(env: Environment, signal: string, warnings: string[]): Protocol | undefined {
+function readSignal(env: Environment, signal: string, warnings: string[]): OtlpProtocol | undefined {
   const setting = (name: string) =>
     [`OTEL_EXPORTER_OTLP_${signal}_${name}`, `OTEL_EXPORTER_OTLP_${name}`]
       .map((variable) => ({ variable, text: env[variable]?.trim() ?? '' }))

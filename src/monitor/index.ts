@@ -74,4 +74,10 @@ export {
 } from './slow-log.ts';
 export { aggregate, percentile, type Summary } from './summary.ts';
 export { activeTelemetry, startTelemetry } from './telemetry/active-telemetry.ts';
-export type { Labels, MetricFamily, Telemetry } from './telemetry/telemetry.ts';
+export type {
+  Labels,
+  MetricFamily,
+  OtlpProtocol,
+  Telemetry,
+  TelemetrySettings,
+} from './telemetry/telemetry.ts';

@@ -16,8 +16,9 @@
  * - `restore` reads the items of a backup's containers, and writes them into a running account.
  * - `moves` copies partitions between shards, and balances the shards.
  *
- * `access` checks keys, tokens and IP rules. `admission.ts` holds a new or wiped region back until it has
- * caught up, and `takeover.ts` fences writes after a forced failover.
+ * `clients` loads the APIs besides SQL, and keeps their connections. `access` checks keys, tokens and IP
+ * rules. `admission.ts` holds a new or wiped region back until it has caught up, and `takeover.ts` fences
+ * writes after a forced failover.
  *
  * Read `region-interface.ts` first, then `region.ts`.
  */
@@ -26,16 +27,16 @@ export { holdsPart } from '../engine/index.ts';
 export { AccountAccess } from './access/account-access.ts';
 export { type AdmissionOptions, awaitAdmission, marksOn } from './admission.ts';
 export { hasAllOf, lacksRangesOf, needsCatchingUp, type Progress } from './catching-up.ts';
+export { API_LOADERS, INTERPRETERS } from './clients/protocols.ts';
+export { RELEASE_MS } from './clients/quiet-close.ts';
+export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './clients/region-apis.ts';
 export { LocalRegion } from './local-region.ts';
 export type { LocalRegionOptions } from './local-region-options.ts';
 export { BusyRanges } from './moves/busy-ranges.ts';
 export type { CopyRequest, CopyResponse } from './moves/partition-copy.ts';
 export type { MoveLinks } from './moves/shard-moves.ts';
 export type { PartsQuestion, ShardLinks } from './part-arrivals.ts';
-export { API_LOADERS, INTERPRETERS } from './protocols.ts';
-export { RELEASE_MS } from './quiet-close.ts';
 export { openRegion } from './region.ts';
-export { type ApiAddressOf, RegionApis, UNAVAILABLE } from './region-apis.ts';
 export {
   damageReport,
   openUndamaged,

@@ -6,7 +6,7 @@ import type { UnservedRequests } from '../engine/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import type { Disk, Network, Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
-import type { ApiAddressOf } from './region-apis.ts';
+import type { ApiAddressOf } from './clients/region-apis.ts';
 import type { Region } from './region-interface.ts';
 import type { RegionDisk, RegionMedia } from './region-media.ts';
 import type { MemoryShares } from './region-memory.ts';

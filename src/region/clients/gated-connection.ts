@@ -4,7 +4,7 @@
  * connection. An API's handler may *linger* in place of that close: it then keeps the connection and still
  * gets its input. A *retired* handler runs no more requests.
  */
-import type { AcceptConnection, Connection, ConnectionHandler, Runtime } from '../runtime/index.ts';
+import type { AcceptConnection, Connection, ConnectionHandler, Runtime } from '../../runtime/index.ts';
 import { QuietClose } from './quiet-close.ts';
 
 export interface Gate {

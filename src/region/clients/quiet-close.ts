@@ -5,7 +5,7 @@
  * That moment is just after a response: a client that has not sent its next request at once is pausing, and
  * has the whole pause to connect again.
  */
-import type { Cancel, Runtime } from '../runtime/index.ts';
+import type { Cancel, Runtime } from '../../runtime/index.ts';
 
 export interface QuietCloseOptions {
   readonly runtime: Pick<Runtime, 'after'>;

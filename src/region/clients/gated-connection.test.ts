@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { MemoryConnection } from '../../test/kit/memory-connection.ts';
-import { createSimulatedClock } from '../../test/kit/simulated-clock.ts';
-import { sleep } from '../runtime/index.ts';
+import { MemoryConnection } from '../../../test/kit/memory-connection.ts';
+import { createSimulatedClock } from '../../../test/kit/simulated-clock.ts';
+import { sleep } from '../../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
 
 test('an API that streams waits while the region is paused, and loses the connection when it stops', async () => {

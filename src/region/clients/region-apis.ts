@@ -1,6 +1,6 @@
 /** The MongoDB, Cassandra, Gremlin and Table APIs of one open region, each created at its first use. */
 
-import { isRateLimited, servingRegions } from '../account/index.ts';
+import { isRateLimited, servingRegions } from '../../account/index.ts';
 import {
   type AccessControl,
   type Api,
@@ -16,9 +16,9 @@ import {
   serveStatement,
   TEMPORARY_COLLECTION,
   tableRequestKind,
-} from '../api/protocol/index.ts';
-import { type AccountKeys, refuseReboundPage } from '../api/sql/index.ts';
-import { assert, type Settings, Slots } from '../base/index.ts';
+} from '../../api/protocol/index.ts';
+import { type AccountKeys, refuseReboundPage } from '../../api/sql/index.ts';
+import { assert, type Settings, Slots } from '../../base/index.ts';
 import {
   type ContainerPath,
   type Engine,
@@ -26,9 +26,15 @@ import {
   type UnservedRequests,
   unknownOutcome,
   unreached,
-} from '../engine/index.ts';
-import { DatabaseError } from '../errors/index.ts';
-import type { Cancel, Connection, ConnectionHandler, HttpRequest, HttpResponse } from '../runtime/index.ts';
+} from '../../engine/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
+import type {
+  Cancel,
+  Connection,
+  ConnectionHandler,
+  HttpRequest,
+  HttpResponse,
+} from '../../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
 import { API_LOADERS } from './protocols.ts';
 
