@@ -14,8 +14,6 @@ const SET_UPS = {
   haproxy: startHaproxySetUp,
   mongod: startReplicaSet,
 };
-/** The Node.js driver of Cassandra has one connection, and refuses requests while it opens the next. */
-const UNSENT = 'All host(s) tried for query failed';
 
 const words = process.env.OUTAGES?.match(/\S+/g) ?? [];
 const unknown = words.filter((word) => !(word in SET_UPS || word in EVENTS));
@@ -34,7 +32,7 @@ const results = {};
 function lineOf(api: string, { writes, lost, doubled, errors, writePauseMs, readPauseMs }): string {
   const pauses = `writes pause ${seconds(writePauseMs)} s, reads ${seconds(readPauseMs)} s`;
   const failed = `${errors.length} errors ${[...new Set(errors)].join(', ')}`;
-  return `  ${api.padEnd(9)} ${pauses}; ${writes} writes, ${lost} lost, ${doubled} doubled; ${failed}\n`;
+  return `  ${api.padEnd(14)} ${pauses}; ${writes} writes, ${lost} lost, ${doubled} doubled; ${failed}\n`;
 }
 
 function cellOf(result): string {
@@ -43,7 +41,7 @@ function cellOf(result): string {
 }
 
 function tableOf(setUp: string): string {
-  const apis = Object.keys(Object.values(results[setUp])[0] ?? {});
+  const apis = [...new Set(Object.values(results[setUp]).flatMap(Object.keys))];
   const rows = Object.entries(results[setUp]).map(([event, byApi]) => [
     EVENTS[event].title,
     ...apis.map((api) => cellOf(byApi[api])),
@@ -84,7 +82,7 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
     await recover(event);
     const prepared = isMongod ? undefined : await event.prepare?.(setUp);
-    await load('begin');
+    await load('begin', { isBusy: !isMongod && event.isBusy?.(setUp) });
     try {
       await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'), prepared);
       await recover();
@@ -94,9 +92,9 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
       const lines = Object.entries(results[name][id]).map(([api, result]) => lineOf(api, result));
       process.stdout.write(`${name}, ${id}:\n${lines.join('')}`);
     }
-    for (const [api, { lost, doubled, errors }] of isMongod ? [] : Object.entries(results[name][id])) {
-      const unplanned = event.isPlanned ? errors.filter((error) => error !== UNSENT) : [];
-      expect({ lost, doubled, errors: unplanned }, api).toEqual({ lost: 0, doubled: 0, errors: [] });
+    for (const [api, result] of isMongod ? [] : Object.entries(results[name][id])) {
+      const more = event.isPlanned ? { errors: [] } : event.failsCleanly && { unacknowledged: 0 };
+      expect(result, api).toMatchObject({ lost: 0, doubled: 0, ...more });
     }
     passed++;
   });

@@ -19,6 +19,7 @@ import {
   DirectoryReplica,
   findRegion,
   isGone,
+  shardNumbers,
   writeRegionFor,
   writeRegions,
 } from '../account/index.ts';
@@ -242,6 +243,16 @@ export class AccountNode {
     return leader?.address;
   }
 
+  /** Whether the node at `address` leads a shard of the region to which the global Cassandra port leads. */
+  #writerRunsApis(address: string): boolean {
+    const { account } = this;
+    if (account === undefined || !this.writesElsewhere) return false;
+    return writeRegions(account)
+      .filter(({ name }) => name === (this.#writeRegion ?? name))
+      .flatMap(({ origin }) => shardNumbers(account).map((shard) => this.members.leaderOf(origin, shard)))
+      .some((leader) => leader?.address === address);
+  }
+
   /** Answers the calls of other nodes, and the connections that they pass on. `roles` adds further calls. */
   async listen(roles: Partial<NodeHandlers>): Promise<void> {
     const { address, shared } = this.#options;
@@ -298,8 +309,10 @@ export class AccountNode {
       leader: (choice) => this.#placement.firstLeader(choice),
       writer: () => (this.writesElsewhere ? this.#writerLeader() : undefined),
       runsApis: (node) => this.#apiNodes.all().includes(node),
+      writerRunsApis: (node) => this.#writerRunsApis(node),
       isGone: () => this.account !== undefined && isGone(this.account, region),
       hasOtherRegions: () => (this.account?.regions.length ?? 0) > 1,
+      clusterVersion: () => clusterVersionOf(this.account ?? {}),
     });
   }
 

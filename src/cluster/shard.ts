@@ -157,7 +157,7 @@ export class Shard {
     return this.#isResigning;
   }
 
-  /** Sends new clients elsewhere, and ends the open connections between two requests. The term goes on. */
+  /** Sends new clients elsewhere, and moves or ends the open connections. The term goes on. */
   releaseClients(): void {
     if (this.#term === undefined || this.#isResigning) return;
     this.#isResigning = true;

@@ -3,12 +3,14 @@
  * opened.
  *
  * That region is the connection's *routing target*. When the endpoint leads to another one, as after a
- * failover, the connection is *stale*. It is then closed, so that its client connects again.
+ * failover, the connection is *stale*. It is then closed, so that its client connects again. A connection that
+ * moves (see movable-connection.ts) is bound to its new target.
  */
 
 import type { ApiName } from '../api/protocol/index.ts';
 import type { RegionApis } from '../region/index.ts';
 import type { Connection, ConnectionHandler, Hold } from '../runtime/index.ts';
+import { MovableConnection, type MovePolicy } from './movable-connection.ts';
 
 /** The APIs of the region that serves an endpoint. */
 export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
@@ -16,13 +18,18 @@ export interface ApiTarget extends Pick<RegionApis, 'accept' | 'handle'> {
    * Whether the connections to an earlier target of the endpoint may stay open. By default they are closed.
    */
   keeps?(earlier: ApiTarget): boolean;
+  /** Set if Cassandra and Gremlin connections can move on to a later target that has the same policy. */
+  readonly moves?: MovePolicy;
 }
 
 interface Binding {
   readonly api: ApiName;
-  readonly target: ApiTarget | undefined;
-  readonly handler: ConnectionHandler | undefined;
+  target: ApiTarget | undefined;
+  handler?: ConnectionHandler | undefined;
 }
+
+/** A MongoDB driver can be told to repeat its request on a new connection. */
+const MOVABLE_APIS: readonly ApiName[] = ['cassandra', 'gremlin'];
 
 /** Whether the handler of a stale connection closes it itself. */
 export function staysOpen(handler: ConnectionHandler | undefined): boolean {
@@ -53,11 +60,18 @@ export class ApiConnections {
 
   accept(api: ApiName, connection: Connection): ConnectionHandler {
     const target = this.#target();
-    const handler = target?.accept(api, connection);
-    this.#bound.set(connection, { api, target, handler });
+    const binding: Binding = { api, target };
+    const moves = MOVABLE_APIS.includes(api) ? target?.moves : undefined;
+    const bind = (client: Connection): ConnectionHandler | undefined => {
+      binding.target = this.#target();
+      return binding.target?.moves === moves ? binding.target?.accept(api, client) : undefined;
+    };
+    const handler = moves ? new MovableConnection(connection, bind, moves) : target?.accept(api, connection);
+    binding.handler = handler;
+    this.#bound.set(connection, binding);
     if (target === undefined) this.#onUnserved?.();
     const pass: ConnectionHandler['onData'] = (data, isText) => {
-      const isCurrent = this.#isCurrent(target) && !this.#isClosing;
+      const isCurrent = this.#isCurrent(binding) && !this.#isClosing;
       if (handler !== undefined && (isCurrent || staysOpen(handler))) handler.onData(data, isText);
       else connection.close();
     };
@@ -77,8 +91,8 @@ export class ApiConnections {
 
   /** Drops the connections to a target that the endpoint no longer leads to, and all those of `staleApi`. */
   dropStale(staleApi?: ApiName): void {
-    for (const [connection, { api, target, handler }] of this.#bound)
-      if (api === staleApi || !this.#isCurrent(target)) endStale(connection, handler);
+    for (const [connection, binding] of this.#bound)
+      if (binding.api === staleApi || !this.#isCurrent(binding)) endStale(connection, binding.handler);
   }
 
   /** See `ConnectionHandler.release`. */
@@ -94,7 +108,8 @@ export class ApiConnections {
     );
   }
 
-  #isCurrent(bound: ApiTarget | undefined): boolean {
+  #isCurrent({ target: bound, handler }: Binding): boolean {
+    if (handler instanceof MovableConnection && handler.isBetweenHandlers) return true;
     const target = this.#target();
     return target === bound || (bound !== undefined && target?.keeps?.(bound) === true);
   }

@@ -38,6 +38,7 @@ export { latencyOf } from './latency.ts';
 export { BODY_LIMITS } from './limits.ts';
 export { LocalDeployment, type RegionListening } from './local-deployment.ts';
 export { createLogger, type LoggingOptions } from './logging.ts';
+export type { MovePolicy } from './movable-connection.ts';
 export { openTelemetry } from './process-telemetry.ts';
 export { RegionChanges } from './region-changes.ts';
 export type { RegionHosts } from './region-hosts.ts';

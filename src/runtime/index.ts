@@ -72,7 +72,13 @@ export {
   NoResponseError,
   UnsendableError,
 } from './net/calls.ts';
-export type { AcceptConnection, ClientSource, Connection, ConnectionHandler } from './net/connection.ts';
+export {
+  type AcceptConnection,
+  type ClientSource,
+  type Connection,
+  type ConnectionHandler,
+  relayed,
+} from './net/connection.ts';
 export { listenConnections } from './net/connection-listener.ts';
 export { outlastReply } from './net/large-requests.ts';
 export { createLocalNetwork } from './net/local-network.ts';

@@ -58,6 +58,7 @@ export async function startHaproxySetUp(onClose) {
       );
     },
     /** The systemd unit hands a node a copy of its file, so each one restarts. */
+    restartsForCertificates: true,
     async renewCertificates(...flags) {
       await machines.shell('admin', `orrery cluster credentials ./prod ${flags.join(' ')}`);
       for (const [region, nodes] of Object.entries(NODES)) {

@@ -3,6 +3,8 @@
  *
  * Each API has a client that writes and one that reads. A client visits `KEYS` partition keys in turn, and stays
  * at a key until a request succeeds. So its longest pause is that of the slowest shard.
+ *
+ * In some events, each of `BUSY_APIS` also has a *busy* client, whose callers write without a pause.
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,6 +12,9 @@ import { CLIENTS } from './clients.mjs';
 
 const KEYS = 8;
 const THINK_MS = 200;
+/** Their drivers repeat no write, and have one connection. */
+const BUSY_APIS = ['Cassandra', 'Gremlin'];
+const BUSY_CALLERS = 3;
 const PROGRESS_MS_MAX = 70_000;
 /** How long an acknowledged write may take to arrive from a region that has returned. */
 const REPLICATION_MS_MAX = 20_000;
@@ -18,14 +23,13 @@ let account;
 let apis;
 let round = 0;
 let lanes = [];
-let keys = [];
 
 // docs/apis/cassandra.md asks this of applications.
 process.on('unhandledRejection', (error) => {
   if (!/Cannot read properties of null.*control-connection\.js/s.test(error?.stack)) throw error;
 });
 
-/** One client's loop, and its ledger. */
+/** One caller's loop, and its ledger. */
 class Lane {
   successes = 0;
   longestPauseMs = 0;
@@ -33,19 +37,20 @@ class Lane {
   errors = [];
   isOver = false;
 
-  constructor(api, kind) {
-    Object.assign(this, { api, kind, client: CLIENTS[api](account) });
+  /** `api` names the column of the results. */
+  constructor(api, kind, client, keys, thinkMs) {
+    Object.assign(this, { api, kind, client, keys, thinkMs });
   }
 
   async run() {
-    for (let n = 0, lastMs; !this.isOver; n++, await sleep(THINK_MS)) {
-      const error = await this.client[this.kind](keys[this.successes % KEYS], `w${n}`).then(
+    for (let n = 0, lastMs; !this.isOver; n++) {
+      const error = await this.client[this.kind](this.keys[this.successes % KEYS], `w${n}`).then(
         () => undefined,
         (reason) => reason,
       );
       // The first round through the keys opens connections and loads code.
       if (this.successes >= KEYS)
-        this.longestPauseMs = Math.max(this.longestPauseMs, performance.now() - lastMs - THINK_MS);
+        this.longestPauseMs = Math.max(this.longestPauseMs, performance.now() - lastMs - this.thinkMs);
       if (error === undefined) {
         this.acknowledged.push(`w${n}`);
         this.successes++;
@@ -54,31 +59,44 @@ class Lane {
         this.errors.push(String(error.statusCode ?? error.code ?? error.message.split(/[.:]/)[0]));
         this.lastError = error;
       }
+      if (error !== undefined || this.thinkMs > 0) await sleep(THINK_MS);
     }
   }
 
   async audit() {
     const counts = new Map();
-    for (const [id, count] of (await Promise.all(keys.map(this.client.counts))).flat())
+    for (const [id, count] of (await Promise.all(this.keys.map(this.client.counts))).flat())
       counts.set(id, (counts.get(id) ?? 0) + count);
     const lost = this.acknowledged.filter((id) => !counts.has(id)).length;
-    return { lost, doubled: [...counts.values()].filter((count) => count > 1).length };
+    const doubled = [...counts.values()].filter((count) => count > 1).length;
+    return { lost, doubled, unacknowledged: counts.size - (this.acknowledged.length - lost) };
   }
 }
 
-async function resultOf(api) {
-  const [writer, reader] = lanes.filter((lane) => lane.api === api);
+async function settledAudit(writer) {
   let audit;
   for (const endMs = performance.now() + REPLICATION_MS_MAX; performance.now() < endMs; await sleep(250)) {
     audit = await writer.audit().catch((error) => ({ lost: error.message }));
     if (audit.lost === 0) break;
   }
+  return audit;
+}
+
+async function resultOf(api) {
+  const own = lanes.filter((lane) => lane.api === api);
+  const [writers, readers] = ['write', 'read'].map((kind) => own.filter((lane) => lane.kind === kind));
+  const audits = await Promise.all(writers.map(settledAudit));
+  const sumOf = (name) => audits.map((audit) => audit[name]).reduce((sum, count) => sum + count);
+  const pauseOf = (some) => Math.max(0, ...some.map(({ longestPauseMs }) => longestPauseMs));
   return {
-    ...audit,
-    writes: writer.acknowledged.length,
-    writePauseMs: writer.longestPauseMs,
-    readPauseMs: reader.longestPauseMs,
-    errors: [...writer.errors, ...reader.errors],
+    lost: sumOf('lost'),
+    doubled: sumOf('doubled'),
+    /** Writes that have failed, and have had an effect. */
+    unacknowledged: sumOf('unacknowledged'),
+    writes: writers.reduce((sum, { acknowledged }) => sum + acknowledged.length, 0),
+    writePauseMs: pauseOf(writers),
+    readPauseMs: pauseOf(readers),
+    errors: own.flatMap(({ errors }) => errors),
   };
 }
 
@@ -93,12 +111,18 @@ const COMMANDS = {
   },
 
   /** New clients have no back-off from an earlier event. */
-  async begin() {
+  async begin({ isBusy }) {
     round++;
-    keys = Array.from({ length: KEYS }, (_, n) => `key-${round}-${n}`);
-    lanes = apis.flatMap((api) => [new Lane(api, 'write'), new Lane(api, 'read')]);
+    const keysOf = (owner) => Array.from({ length: KEYS }, (_, n) => `${owner}-${round}-${n}`);
+    const paced = (api, kind) => new Lane(api, kind, CLIENTS[api](account), keysOf('key'), THINK_MS);
+    lanes = apis.flatMap((api) => [paced(api, 'write'), paced(api, 'read')]);
+    for (const api of isBusy ? BUSY_APIS : []) {
+      const client = CLIENTS[api](account);
+      for (let caller = 0; caller < BUSY_CALLERS; caller++)
+        lanes.push(new Lane(`Busy ${api}`, 'write', client, keysOf(`busy${caller}`), 0));
+    }
     const writers = lanes.filter(({ kind, client }) => kind === 'write' && client.seed);
-    await Promise.all(writers.flatMap(({ client }) => keys.map(client.seed)));
+    await Promise.all(writers.flatMap(({ client, keys }) => keys.map(client.seed)));
     for (const lane of lanes) lane.running = lane.run();
     await COMMANDS.progress();
   },
@@ -116,8 +140,9 @@ const COMMANDS = {
   async end() {
     for (const lane of lanes) lane.isOver = true;
     await Promise.all(lanes.map(({ running }) => running));
-    const results = await Promise.all(apis.map(async (api) => [api, await resultOf(api)]));
-    await Promise.all(lanes.map(({ client }) => client.close()));
+    const columns = [...new Set(lanes.map(({ api }) => api))];
+    const results = await Promise.all(columns.map(async (api) => [api, await resultOf(api)]));
+    await Promise.all([...new Set(lanes.map(({ client }) => client))].map((client) => client.close()));
     return Object.fromEntries(results);
   },
 };

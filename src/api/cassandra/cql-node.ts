@@ -68,7 +68,8 @@ export class CqlNode implements Node {
     const earlier = this.#catalog;
     if (earlier.account === this.context.engine.account) return;
     this.#catalog = new Catalog(this.context.engine.account, imitatesAzure(this.context));
-    for (const change of this.#catalog.changesSince(earlier))
+    if (this.#catalog.version === earlier.version) return;
+    for (const change of this.#catalog.changesSince(earlier.outline))
       for (const listener of this.#listeners) listener(change);
   }
 

@@ -10,7 +10,13 @@
 import { regionGone } from '../../account/index.ts';
 import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
 import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
-import { type ApiPorts, type ApiTarget, endStale, staysOpen } from '../../deployment/index.ts';
+import {
+  type ApiPorts,
+  type ApiTarget,
+  endStale,
+  type MovePolicy,
+  staysOpen,
+} from '../../deployment/index.ts';
 import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type LocalRegion, type RegionApis, UNAVAILABLE } from '../../region/index.ts';
@@ -29,6 +35,7 @@ import {
   waitUntil,
 } from '../../runtime/index.ts';
 import { ClusterError } from '../cluster-error.ts';
+import { SWITCHOVER_MS } from '../lease-watch.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
 import type { Shard } from '../shard.ts';
 import { type Detour, VACANCY_MS } from './detour.ts';
@@ -53,9 +60,12 @@ export interface ClientRouterOptions {
   readonly writer: () => string | undefined;
   /** Whether that node of the region leads a shard, and may take any of its clients. */
   readonly runsApis: (address: string) => boolean;
+  /** The same for a node of the region of `writer`. */
+  readonly writerRunsApis: (address: string) => boolean;
   /** Whether the region is offline or has left the account. */
   readonly isGone: () => boolean;
   readonly hasOtherRegions: () => boolean;
+  readonly clusterVersion: () => number;
 }
 
 type HttpApiName = 'sql' | 'table';
@@ -71,6 +81,8 @@ interface Target {
 /** A node that has just handed over its last shard passes a request on once more. */
 const HOPS_MAX = 2;
 const RETRY_MS = 50;
+/** The cluster version from which every node can continue another's conversation. */
+const MOVES_VERSION = 4;
 /** In a tunnel, stands for a port that is not the region's own: each node may have other numbers. */
 const GLOBAL_PORT = 0;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
@@ -82,10 +94,16 @@ export class ClientRouter {
   #target: Target | undefined;
   readonly #targets = new WeakMap<ApiTarget, Target>();
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
+  readonly #writerAddresses = new WeakMap<ApiTarget, string>();
+  /** Two policies, so that a client of the write region waits for it, and does not move to this read region. */
+  readonly #moves: Record<'regional' | 'writer', MovePolicy>;
 
   constructor(options: ClientRouterOptions) {
-    const { runtime, region, isGone, hasOtherRegions } = options;
+    const { runtime, region, isGone, hasOtherRegions, clusterVersion } = options;
     this.#options = options;
+    const isAllowed = () => clusterVersion() >= MOVES_VERSION;
+    const policy = { runtime, isAllowed, timeoutMs: VACANCY_MS + SWITCHOVER_MS };
+    this.#moves = { regional: policy, writer: { ...policy } };
     const gone = createRefusal(runtime, regionGone(region));
     const down = createRegionDownRefusal(
       runtime,
@@ -139,7 +157,10 @@ export class ClientRouter {
       return waitingConnection(client, accepting);
     };
     const handle: ApiTarget['handle'] = (_api, request) => this.#route('table', request);
-    const target: Target = { to: undefined, apis: { accept, handle, keeps: this.#keeps } };
+    const target: Target = {
+      to: undefined,
+      apis: { accept, handle, keeps: this.#keeps, moves: this.#moves.regional },
+    };
     this.#targets.set(target.apis, target);
     return target;
   }
@@ -150,12 +171,23 @@ export class ClientRouter {
     if (address === undefined) return this.apis();
     if (this.#writer?.address !== address) {
       const accept: ApiTarget['accept'] = (api, client) => this.#tunnel(address, api, client);
-      this.#writer = { address, apis: { accept, handle: (_api, request) => this.#route('table', request) } };
+      const handle: ApiTarget['handle'] = (_api, request) => this.#route('table', request);
+      this.#writer = {
+        address,
+        apis: { accept, handle, keeps: this.#keepsWriter, moves: this.#moves.writer },
+      };
+      this.#writerAddresses.set(this.#writer.apis, address);
     }
     return this.#writer.apis;
   };
 
+  readonly #keepsWriter = (earlier: ApiTarget): boolean => {
+    const address = this.#writerAddresses.get(earlier);
+    return address !== undefined && this.#options.writerRunsApis(address);
+  };
+
   readonly #keeps = (earlier: ApiTarget): boolean => {
+    if (this.#keepsWriter(earlier)) return true;
     const { runsApis, detour } = this.#options;
     const to = this.#targets.get(earlier)?.to;
     if (to === undefined || detour.isAway) return false;
@@ -188,6 +220,8 @@ export class ClientRouter {
           shard()?.term || staysOpen(handler) ? handler.onData(data, isText) : client.close(),
         onStale: () => endStale(client, handler),
         release: () => handler.release?.(),
+        suspend: async () => handler.suspend?.(),
+        restore: async (state) => handler.restore?.(state) ?? false,
         onClose: () => handler.onClose(),
       };
     });

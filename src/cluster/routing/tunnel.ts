@@ -13,7 +13,21 @@ import {
 } from '../../runtime/index.ts';
 
 export const TUNNEL_SERVICE = 'tunnel';
-const Kind = { bytes: 0, text: 1, pause: 2, resume: 3, signIn: 4, keepAlive: 5, stale: 6 } as const;
+const Kind = {
+  bytes: 0,
+  text: 1,
+  pause: 2,
+  resume: 3,
+  signIn: 4,
+  keepAlive: 5,
+  stale: 6,
+  /** See `Connection.move`. */
+  move: 7,
+  /** Calls of the leader's handler. It answers with `done`, or closes the tunnel. */
+  suspend: 8,
+  restore: 9,
+  done: 10,
+} as const;
 /** After `Kind.stale`: the client may finish what it does. Release 0.3.0 ignores this byte. */
 const GENTLY = 1;
 const QUEUED_BYTES_MAX = 1 << 20;
@@ -27,7 +41,9 @@ export interface TunnelOptions {
   readonly port: number;
 }
 
-type Opening = Pick<Connection, 'secure' | 'host' | 'peer'> & TunnelOptions;
+interface Opening extends Pick<Connection, 'secure' | 'host' | 'peer' | 'userAgent'>, TunnelOptions {
+  readonly isMovable?: boolean;
+}
 
 export interface TunnelHandler extends ConnectionHandler {
   /** The node that has the client's socket stops, or no longer passes its clients on to this one. */
@@ -41,6 +57,7 @@ class TunnelEnd {
   handler: TunnelHandler | undefined;
   /** Set at the node that has the client's socket. */
   client: Connection | undefined;
+  #onAnswer: ((answer: string | undefined) => void) | undefined;
   #isPaused = false;
   #isClosed = false;
 
@@ -57,6 +74,10 @@ class TunnelEnd {
     else if (kind === Kind.keepAlive) this.client?.keepAlive?.();
     else if (kind === Kind.stale && frame[1] === GENTLY) this.handler?.release?.();
     else if (kind === Kind.stale) this.handler?.onStale?.();
+    else if (kind === Kind.move) this.client?.move?.();
+    else if (kind === Kind.suspend || kind === Kind.restore)
+      void this.#answer(kind, frame.toString('utf8', 1));
+    else if (kind === Kind.done) this.#onAnswer?.(frame.toString('utf8', 1));
     else this.handler?.onData(frame.subarray(1), kind === Kind.text);
   };
 
@@ -77,6 +98,27 @@ class TunnelEnd {
   readonly signIn = (): void => this.#channel.send(Buffer.of(Kind.signIn));
   readonly keepAlive = (): void => this.#channel.send(Buffer.of(Kind.keepAlive));
   readonly release = (): void => this.#channel.send(Buffer.of(Kind.stale, GENTLY));
+  readonly move = (): void => this.#channel.send(Buffer.of(Kind.move));
+
+  /** Undefined if the tunnel closes first. */
+  async call(kind: number, argument = ''): Promise<string | undefined> {
+    if (this.#isClosed) return undefined;
+    return new Promise((resolve) => {
+      this.#onAnswer = resolve;
+      this.#sendText(kind, argument);
+    });
+  }
+
+  async #answer(kind: number, argument: string): Promise<void> {
+    const restore = async () => ((await this.handler?.restore?.(argument)) ? '' : undefined);
+    const answer = await (kind === Kind.suspend ? this.handler?.suspend?.() : restore());
+    if (answer === undefined) this.close();
+    else if (!this.#isClosed) this.#sendText(Kind.done, answer);
+  }
+
+  #sendText(kind: number, text: string): void {
+    this.#channel.send(Buffer.concat([Buffer.of(kind), Buffer.from(text)]));
+  }
 
   /** Asks the leader to end the connection, and waits a while for that. */
   async handBack(): Promise<void> {
@@ -88,6 +130,7 @@ class TunnelEnd {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#channel.close();
+    this.#onAnswer?.(undefined);
     queueMicrotask(() => this.handler?.onClose());
   };
 
@@ -119,8 +162,8 @@ export function openTunnel(
   client.pause();
   const opened = connecting.then(
     (channel) => {
-      const { secure, host, peer } = client;
-      const opening: Opening = { ...options, secure, host, peer };
+      const { secure, host, peer, userAgent } = client;
+      const opening: Opening = { ...options, secure, host, peer, userAgent, isMovable: 'move' in client };
       channel.send(Buffer.from(JSON.stringify(opening)));
       const end = new TunnelEnd(runtime, channel);
       end.handler = pipe(end, client);
@@ -145,6 +188,8 @@ export function openTunnel(
       return lingering;
     },
     release: () => void opened.then((tunnel) => tunnel?.end.release()),
+    suspend: () => opened.then((tunnel) => tunnel?.end.call(Kind.suspend)),
+    restore: async (state) => (await (await opened)?.end.call(Kind.restore, state)) !== undefined,
     onData: (data, isText) => void opened.then((handler) => handler?.onData(data, isText)),
     onClose: () => void opened.then((handler) => handler?.onClose()),
   };
@@ -173,9 +218,10 @@ export function serveTunnel(
     if (end.handler !== undefined) return end.receive(frame);
     const opening = readOpening(frame);
     if (opening === undefined) return end.close();
-    const { api, ...client } = opening;
+    const { api, isMovable, ...client } = opening;
     const { write, drained, pause, resume, close, signIn, keepAlive } = end;
-    end.handler = accept(api, { ...client, write, drained, pause, resume, close, signIn, keepAlive });
+    const connection = { ...client, write, drained, pause, resume, close, signIn, keepAlive };
+    end.handler = accept(api, isMovable ? { ...connection, move: end.move } : connection);
     if (end.handler === undefined) close();
   });
 }

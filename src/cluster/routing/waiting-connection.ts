@@ -9,7 +9,7 @@ export function waitingConnection(
   let handler: ConnectionHandler | undefined;
   let isClosed = false;
   client.pause();
-  void accepting.then((accept) => {
+  const decided = accepting.then((accept) => {
     if (isClosed) return;
     if (accept === undefined) return client.close();
     client.resume();
@@ -25,6 +25,8 @@ export function waitingConnection(
     linger: () => handler?.linger?.(),
     retire: () => handler?.retire?.() === true,
     release: () => handler?.release?.(),
+    suspend: async () => handler?.suspend?.(),
+    restore: (state) => decided.then(() => handler?.restore?.(state) ?? false),
     onClose() {
       isClosed = true;
       handler?.onClose();

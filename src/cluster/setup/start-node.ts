@@ -12,7 +12,7 @@ import {
 } from '../../config/index.ts';
 import { createLogger, listenHttpApi, needsTls, openTelemetry, urlHost } from '../../deployment/index.ts';
 import { ObjectStorage, openFileLog, openObjectStore } from '../../log/index.ts';
-import { createServerRuntime, DiskReserve } from '../../region/index.ts';
+import { API_LOADERS, createServerRuntime, DiskReserve } from '../../region/index.ts';
 import {
   containerMemoryLimit,
   createNodeDisk,
@@ -90,6 +90,8 @@ export async function startNode(given: NodeFlags, writeLog: (line: string) => vo
     proxies,
     reserved: [port, managementPort, portOf(address)],
   };
+  // A Cassandra driver that comes from a stopping node fails its requests until this node has answered it.
+  if (flags.start.apis.some(({ api }) => api === 'cassandra')) await API_LOADERS.cassandra?.();
   const isWarm = () => opened?.warmUp.isOver() === true;
   const clients = await listenForClients(listening, () => opened?.main, isWarm);
   const reserve = new DiskReserve(disk, context.data);

@@ -2,8 +2,9 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { MemoryConnection } from '../../../test/kit/memory-connection.ts';
 import { createSimulatedClock } from '../../../test/kit/simulated-clock.ts';
-import { sleep } from '../../runtime/index.ts';
+import { sleep, waitUntil } from '../../runtime/index.ts';
 import { GatedConnection } from './gated-connection.ts';
+import { RELEASE_MS } from './quiet-close.ts';
 
 test('an API that streams waits while the region is paused, and loses the connection when it stops', async () => {
   const accepted = [];
@@ -88,4 +89,31 @@ test.each([
   await (isSilent ? client.receive() : sleep(runtime, pauseMs));
   for (; !client.isClosed; answered++) await client.request('request').then(() => sleep(runtime, pauseMs));
   expect(answered).toBe(requests);
+});
+
+test('a released connection whose requests always overlap answers every one that has begun', async () => {
+  const runtime = createSimulatedClock();
+  const counts = { begun: 0, answered: 0 };
+  const isIdle = () => counts.begun === counts.answered;
+  const accept = () => ({
+    onData() {
+      counts.begun++;
+      runtime.after(50, () => counts.answered++);
+    },
+    isIdle,
+    suspend: () => waitUntil(runtime, isIdle, { pollMs: 1 }),
+    onClose() {},
+  });
+  const gate = { runtime, enter: () => accept, onClose() {}, onFault: expect.unreachable };
+  let gated: GatedConnection;
+  const client = new MemoryConnection((connection) => {
+    gated = new GatedConnection(connection, gate);
+    return gated;
+  });
+  gated.release();
+  for (let ms = 0; ms < RELEASE_MS && !client.isClosed; ms += 5) {
+    client.send('request');
+    await sleep(runtime, 5);
+  }
+  expect([client.isClosed, isIdle()]).toEqual([true, true]);
 });

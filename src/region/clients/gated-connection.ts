@@ -4,7 +4,13 @@
  * connection. An API's handler may *linger* in place of that close: it then keeps the connection and still
  * gets its input. A *retired* handler runs no more requests.
  */
-import type { AcceptConnection, Connection, ConnectionHandler, Runtime } from '../../runtime/index.ts';
+import {
+  type AcceptConnection,
+  type Connection,
+  type ConnectionHandler,
+  type Runtime,
+  relayed,
+} from '../../runtime/index.ts';
 import { QuietClose } from './quiet-close.ts';
 
 export interface Gate {
@@ -15,12 +21,19 @@ export interface Gate {
   onClose(connection: GatedConnection): void;
 }
 
+/** The state of a conversation that has had no input. */
+const UNBEGUN = '';
+
 /** Sits between a client connection and its API, and holds input back while the API cannot take it. */
 export class GatedConnection implements ConnectionHandler {
   readonly #connection: Connection;
   readonly #gate: Gate;
   #handler: ConnectionHandler | undefined;
   #held: [data: Buffer, isText: boolean][] | undefined;
+  /** Resolves when the gate has let `#held` pass, or has held it again. */
+  #entering: Promise<void> | undefined;
+  #isSuspended = false;
+  #isLeaving = false;
   #isPausedByApi = false;
   #lingering: Promise<void> | undefined;
   #quietClose: QuietClose | undefined;
@@ -51,11 +64,12 @@ export class GatedConnection implements ConnectionHandler {
     } else if (accept instanceof Promise) {
       this.#held = [[data, isText]];
       this.#connection.pause();
-      accept.then(() => this.#passHeld()).catch((error: unknown) => this.#fail(error));
+      this.#entering = accept.then(() => this.#passHeld()).catch((error: unknown) => this.#fail(error));
     } else {
       try {
         this.#handler ??= accept(this.#forApi());
         this.#handler.onData(data, isText);
+        if (this.#quietClose?.isUrgent && this.#handler?.suspend) void this.#closeWhenAnswered();
       } catch (error) {
         this.#fail(error);
       }
@@ -78,7 +92,35 @@ export class GatedConnection implements ConnectionHandler {
   }
 
   isBusy(): boolean {
-    return this.#handler?.isBusy?.() === true;
+    return this.#isSuspended || this.#handler?.isBusy?.() === true;
+  }
+
+  /** The API will stop soon. The connection moves to another if it can, and otherwise ends. */
+  leave(): void {
+    this.#isLeaving = true;
+    if (this.#connection.move === undefined) this.release();
+    else this.#connection.move();
+  }
+
+  async suspend(): Promise<string | undefined> {
+    this.#isSuspended = true;
+    while (this.#entering !== undefined && !this.#isClosed) await this.#entering;
+    const state = this.#handler === undefined ? UNBEGUN : await this.#handler.suspend?.();
+    return this.#isClosed ? undefined : state;
+  }
+
+  async restore(state: string): Promise<boolean> {
+    try {
+      let accept = this.#gate.enter();
+      for (; accept instanceof Promise; accept = this.#gate.enter()) await accept;
+      if (accept === undefined || this.#isLeaving || this.#isClosed) return false;
+      if (state === UNBEGUN) return true;
+      this.#handler = accept(this.#forApi());
+      return (await this.#handler.restore?.(state)) === true;
+    } catch (error) {
+      this.#fail(error);
+      return false;
+    }
   }
 
   release(): void {
@@ -111,6 +153,17 @@ export class GatedConnection implements ConnectionHandler {
     if (this.linger() === undefined) this.#drop();
   }
 
+  /** Runs no further request, so that those which the close fails have had no effect. */
+  async #closeWhenAnswered(): Promise<void> {
+    this.#held = [];
+    this.#connection.pause();
+    this.#isSuspended = true;
+    await this.#handler?.suspend?.();
+    this.#isSuspended = false;
+    if (this.#handler?.isIdle?.() === false) this.#passHeld();
+    else if (!this.#isClosed) this.#drop();
+  }
+
   #drop(): void {
     this.#connection.close();
     this.onClose();
@@ -124,6 +177,7 @@ export class GatedConnection implements ConnectionHandler {
   #passHeld(): void {
     const held = this.#held ?? [];
     this.#held = undefined;
+    this.#entering = undefined;
     if (!this.#isPausedByApi) this.#connection.resume();
     for (const [data, isText] of held) this.onData(data, isText);
   }
@@ -142,20 +196,13 @@ export class GatedConnection implements ConnectionHandler {
   /** The connection reads only while neither the API nor the gate has paused it. */
   #forApi(): Connection {
     const connection = this.#connection;
-    const { secure, host, port, peer, userAgent } = connection;
     return {
-      secure,
-      host,
-      port,
-      peer,
-      userAgent,
+      ...relayed(connection),
       write: (data) => {
         this.#quietClose?.noteOutput();
         return connection.write(data);
       },
       drained: () => this.#drained(),
-      signIn: () => connection.signIn?.(),
-      keepAlive: () => connection.keepAlive?.(),
       close: () => {
         this.#isClosed = true;
         connection.close();

@@ -3,7 +3,8 @@
  * nor Gremlin can ask a client to leave, and their drivers repeat no write.
  *
  * That moment is just after a response: a client that has not sent its next request at once is pausing, and
- * has the whole pause to connect again.
+ * has the whole pause to connect again. For a client that never pauses, no moment is safe. It should then lose
+ * only requests that have not begun.
  */
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 
@@ -18,12 +19,16 @@ export interface QuietCloseOptions {
 const QUIET_MS = 10;
 /** How long to wait for a response that a pause follows. */
 const PATIENCE_MS = 1_000;
+/** After that, how long to wait for any moment at which no request runs. */
+const IDLE_WAIT_MS = 250;
 /** A server gives its released connections this long to end. */
 export const RELEASE_MS = PATIENCE_MS + 500;
 
 export class QuietClose {
+  /** The client's requests follow too closely. The connection becomes idle only if it takes no more. */
+  isUrgent = false;
   readonly #options: QuietCloseOptions;
-  readonly #cancelPatience: Cancel;
+  #cancelPatience: Cancel;
   #cancelCheck: Cancel | undefined;
   #isOverdue = false;
 
@@ -31,6 +36,9 @@ export class QuietClose {
     this.#options = options;
     this.#cancelPatience = options.runtime.after(PATIENCE_MS, () => {
       this.#isOverdue = true;
+      this.#cancelPatience = options.runtime.after(IDLE_WAIT_MS, () => {
+        this.isUrgent = true;
+      });
       this.#check(QUIET_MS);
     });
   }

@@ -92,7 +92,7 @@ const INTERRUPTED = odataError(
 const TTL_CHECK_MS = 5000;
 
 export class RegionApis {
-  /** From `release` until `close`: its connections end by themselves. */
+  /** From `release` until `close`: its connections move or end by themselves. */
   isReleasing = false;
   readonly #options: RegionApisOptions;
   readonly #apis = new Map<ApiName, Api | Promise<void>>();
@@ -130,6 +130,7 @@ export class RegionApis {
       onClose: (closed) => this.#connections.delete(closed),
     });
     this.#connections.add(gated);
+    if (this.isReleasing && connection.move !== undefined) gated.leave();
     return gated;
   }
 
@@ -261,10 +262,10 @@ export class RegionApis {
     return this.#connections.size > 0;
   }
 
-  /** Ends the open connections, each between two requests. */
+  /** Moves the open connections to other APIs, or ends each between two requests. */
   release(): void {
     this.isReleasing = true;
-    for (const connection of this.#connections) connection.release();
+    for (const connection of this.#connections) connection.leave();
   }
 
   /** Drops every connection and pending request. */

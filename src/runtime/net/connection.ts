@@ -33,6 +33,30 @@ export interface Connection {
    * handler holds none of the connection's input.
    */
   keepAlive?(): void;
+  /**
+   * The handler's APIs will stop soon. Asks the node that has the client's socket to take the conversation to
+   * other APIs, by `suspend` and `restore`. Absent if that node cannot.
+   */
+  move?(): void;
+}
+
+/** A plain object that passes everything on to `connection`, except a `move`. Callers replace parts of it. */
+export function relayed(connection: Connection): Connection {
+  const { secure, host, port, peer, userAgent } = connection;
+  return {
+    secure,
+    host,
+    port,
+    peer,
+    userAgent,
+    write: (data) => connection.write(data),
+    drained: () => connection.drained(),
+    pause: () => connection.pause(),
+    resume: () => connection.resume(),
+    close: () => connection.close(),
+    signIn: () => connection.signIn?.(),
+    keepAlive: () => connection.keepAlive?.(),
+  };
 }
 
 /** The protocol's state for one connection. */
@@ -64,6 +88,13 @@ export interface ConnectionHandler {
    * closes the connection between two requests.
    */
   release?(): void;
+  /**
+   * The caller holds further input back. Resolves when every whole request has its response, with the state of
+   * the conversation, or with undefined if the connection has closed. The handler can still go on.
+   */
+  suspend?(): Promise<string | undefined>;
+  /** Continues the conversation of another handler, before any input. False if these APIs do not serve. */
+  restore?(state: string): Promise<boolean>;
   /** Called once, whichever side closed the connection. */
   onClose(): void;
 }

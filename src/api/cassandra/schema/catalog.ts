@@ -10,6 +10,9 @@ import { type Keyspace, Table } from './table.ts';
 /** The strings of a schema change result or event: change, target, keyspace and, for some targets, name. */
 export type SchemaChange = readonly string[];
 
+/** A digest of each definition. The key is the JSON of `[target, keyspace, name]`. */
+export type SchemaOutline = Readonly<Record<string, string>>;
+
 /** A UUID that is derived from the text, so that every region computes the same one. */
 export function uuidOfText(text: string): string {
   return uuidOf(createHash('md5').update(text).digest('hex'));
@@ -23,8 +26,9 @@ export class Catalog {
   readonly keyspaces: Map<string, Keyspace>;
   readonly version: string;
   readonly isStrict: boolean;
-  /** The JSON of each definition, to detect changes. The key is the JSON of `[target, keyspace, name]`. */
+  /** The JSON of each definition, under the keys of `SchemaOutline`. */
   readonly #definitions = new Map<string, string>();
+  #outline: SchemaOutline | undefined;
 
   constructor(account: AccountState, isStrict = false) {
     this.account = account;
@@ -62,6 +66,13 @@ export class Catalog {
     this.version = uuidOfText([...this.#definitions].sort().join());
   }
 
+  get outline(): SchemaOutline {
+    this.#outline ??= Object.fromEntries(
+      [...this.#definitions].map(([key, text]) => [key, uuidOfText(text)]),
+    );
+    return this.#outline;
+  }
+
   #define(target: string[], definition: unknown): void {
     this.#definitions.set(JSON.stringify(target), JSON.stringify(definition));
   }
@@ -74,12 +85,12 @@ export class Catalog {
     return this.keyspace(keyspace ?? current).tables.get(name) ?? refuse(`unconfigured table ${name}`);
   }
 
-  changesSince(earlier: Catalog): SchemaChange[] {
-    const dropped = [...earlier.#definitions.keys()].filter((target) => !this.#definitions.has(target));
+  changesSince(earlier: SchemaOutline): SchemaChange[] {
+    const dropped = Object.keys(earlier).filter((target) => !this.#definitions.has(target));
     const changes = dropped.reverse().map((target) => ['DROPPED', ...JSON.parse(target)]);
-    for (const [target, text] of this.#definitions) {
-      const before = earlier.#definitions.get(target);
-      if (before !== text)
+    for (const [target, digest] of Object.entries(this.outline)) {
+      const before = earlier[target];
+      if (before !== digest)
         changes.push([before === undefined ? 'CREATED' : 'UPDATED', ...JSON.parse(target)]);
     }
     return changes;

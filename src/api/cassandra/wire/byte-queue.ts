@@ -21,6 +21,11 @@ export class ByteQueue {
     return this.#chunks[0];
   }
 
+  /** All bytes, which stay in the queue. */
+  toBase64(): string {
+    return Buffer.concat(this.#chunks, this.#length).toString('base64');
+  }
+
   /** Removes the first `count` bytes, once so many have arrived. */
   take(count: number): Buffer | undefined {
     const data = this.peek(count);

@@ -7,6 +7,7 @@ import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
 import type { Request, Session } from '../request.ts';
+import type { SchemaChange, SchemaOutline } from '../schema/catalog.ts';
 import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
 import { runInItsRegion } from './forwarded-messages.ts';
@@ -47,6 +48,15 @@ function supported(isStrict: boolean): Response {
  */
 const ending = () => new CqlError('overloaded', 'The region no longer serves this connection');
 
+export interface SavedConversation {
+  readonly isStarted: boolean;
+  readonly isCompressed: boolean;
+  readonly key: string | undefined;
+  readonly session: Pick<Session, 'keyspace' | 'isReadOnly' | 'driverName' | 'asksForRegions'>;
+  /** The schema that the client knows of, if it has registered for its changes. */
+  readonly schema: SchemaOutline | undefined;
+}
+
 export class Conversation {
   readonly #node: CqlNode;
   readonly #session: Session;
@@ -80,6 +90,34 @@ export class Conversation {
     this.#session.isClosed = true;
     this.#unsubscribe?.();
   }
+
+  save(): SavedConversation {
+    const { keyspace, isReadOnly, driverName, asksForRegions = false } = this.#session;
+    return {
+      isStarted: this.#isStarted,
+      isCompressed: this.isCompressed,
+      key: this.#key,
+      session: { keyspace, isReadOnly, driverName, asksForRegions },
+      schema: this.#unsubscribe && this.#node.catalog.outline,
+    };
+  }
+
+  restore({ isStarted, isCompressed, key, session, schema }: SavedConversation): void {
+    this.#isStarted = isStarted;
+    this.isCompressed = isCompressed;
+    this.#key = key;
+    Object.assign(this.#session, session);
+    if (schema === undefined) return;
+    for (const change of this.#node.catalog.changesSince(schema)) this.#announce(change);
+    this.#unsubscribe = this.#node.subscribe(this.#announce);
+  }
+
+  readonly #announce = (change: SchemaChange): void => {
+    const write = (out: Writer) => {
+      for (const part of ['SCHEMA_CHANGE', ...change]) out.string(part);
+    };
+    this.#sendEvent({ opcode: OPCODES.event, write });
+  };
 
   respond(message: Message): Response | Promise<Response> {
     const { opcode, body } = message;
@@ -147,13 +185,7 @@ export class Conversation {
   #register(body: Reader): Response {
     const types = body.list(() => body.string());
     for (const type of types) if (!EVENT_TYPES.includes(type)) violation(`Invalid event type '${type}'`);
-    if (types.includes('SCHEMA_CHANGE'))
-      this.#unsubscribe ??= this.#node.subscribe((change) => {
-        const write = (out: Writer) => {
-          for (const part of ['SCHEMA_CHANGE', ...change]) out.string(part);
-        };
-        this.#sendEvent({ opcode: OPCODES.event, write });
-      });
+    if (types.includes('SCHEMA_CHANGE')) this.#unsubscribe ??= this.#node.subscribe(this.#announce);
     return { opcode: OPCODES.ready };
   }
 

@@ -1,14 +1,14 @@
 /** One connection of the native protocol, versions 3 to 5: its frames, backpressure and closing. */
 import { memoryCap } from '../../../base/index.ts';
-import type { Cancel, Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import { type Cancel, type Connection, type ConnectionHandler, waitUntil } from '../../../runtime/index.ts';
 import { CQL_SETUP_MS, imitatesAzure } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
 import { Reader, Writer } from '../types/bytes.ts';
-import { Conversation } from './conversation.ts';
+import { Conversation, type SavedConversation } from './conversation.ts';
 import { FrameBatch } from './frame-batch.ts';
-import { FrameReader, HEADER_BYTES, SEGMENTED_VERSION } from './frame-reader.ts';
+import { FrameReader, HEADER_BYTES, type SavedInput, SEGMENTED_VERSION } from './frame-reader.ts';
 import { compress, decompress } from './lz4.ts';
 import { OPCODES, type Response } from './messages.ts';
 import { violation } from './requests.ts';
@@ -33,6 +33,15 @@ const CHARGE_PREFIX = new Writer().short(1).string('RequestCharge').int(8).finis
  * own.
  */
 const scratch = new Writer();
+
+const SUSPEND_POLL_MS = 5;
+
+/** What a connection takes along when it moves to another node. Prepared statements return by UNPREPARED. */
+interface SavedConnection {
+  readonly conversation: SavedConversation;
+  readonly input: SavedInput;
+  readonly setupLeftMs: number | undefined;
+}
 
 export class CqlConnection implements ConnectionHandler {
   readonly #node: CqlNode;
@@ -94,8 +103,32 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   isIdle(): boolean {
-    const { count, bytes } = this.#inFlight;
-    return this.#conversation.isAuthenticated && count + bytes === 0 && this.#setupLeftMs <= 0;
+    return this.#conversation.isAuthenticated && this.#hasAnswered && this.#setupLeftMs <= 0;
+  }
+
+  async suspend(): Promise<string | undefined> {
+    const isOver = () => this.#isClosed || this.#hasAnswered;
+    await waitUntil(this.#node.context.runtime, isOver, { pollMs: SUSPEND_POLL_MS });
+    if (this.#isClosed) return undefined;
+    return JSON.stringify({
+      conversation: this.#conversation.save(),
+      input: this.#input.save(),
+      setupLeftMs: this.#setupEndMs === undefined ? undefined : this.#setupLeftMs,
+    } satisfies SavedConnection);
+  }
+
+  async restore(state: string): Promise<boolean> {
+    const { conversation, input, setupLeftMs }: SavedConnection = JSON.parse(state);
+    this.#input.restore(input, conversation.isStarted ? conversation : undefined);
+    if (setupLeftMs !== undefined) this.#setupEndMs = this.#node.context.runtime.monotonicMs() + setupLeftMs;
+    if (conversation.isStarted && input.version >= SEGMENTED_VERSION)
+      this.#sendSegments(conversation.isCompressed);
+    this.#conversation.restore(conversation);
+    return true;
+  }
+
+  get #hasAnswered(): boolean {
+    return this.#inFlight.count + this.#inFlight.bytes === 0;
   }
 
   get #setupLeftMs(): number {
@@ -190,7 +223,8 @@ export class CqlConnection implements ConnectionHandler {
       const response = await this.#conversation.respond({ opcode, version, body, attempt, trace, onForward });
       if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
       written = attempt.isReplyLost ? this.#close() : this.#send(stream, response);
-      if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION) this.#sendSegments();
+      if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION)
+        this.#sendSegments(this.#conversation.isCompressed);
     } catch (error) {
       const failure = toCqlError(error, attempt, this.#node.context);
       written = attempt.isReplyLost ? this.#close() : this.#sendError(stream, failure, attempt);
@@ -203,8 +237,8 @@ export class CqlConnection implements ConnectionHandler {
   }
 
   /** The response to STARTUP is the last frame outside a segment. */
-  #sendSegments(): void {
-    const compressedBytesMin = this.#conversation.isCompressed ? COMPRESSED_BYTES_MIN : undefined;
+  #sendSegments(isCompressed: boolean): void {
+    const compressedBytesMin = isCompressed ? COMPRESSED_BYTES_MIN : undefined;
     this.#output.wrapWith((frames) => toSegments(frames, compressedBytesMin));
   }
 

@@ -7,6 +7,13 @@ export const HEADER_BYTES = 9;
 export const SEGMENTED_VERSION = 5;
 const VERSION_MIN = 3;
 
+export interface SavedInput {
+  readonly version: number;
+  /** In base64: the bytes of an incomplete frame or segment, and of a frame that spans segments. */
+  readonly input: string;
+  readonly payloads: string;
+}
+
 export class FrameReader {
   readonly #input = new ByteQueue();
   readonly #versionMax: number;
@@ -38,6 +45,19 @@ export class FrameReader {
     this.#isStarted = true;
     this.#isCompressed = isCompressed;
     if (this.version >= SEGMENTED_VERSION) this.#frames = new ByteQueue();
+  }
+
+  save(): SavedInput {
+    const payloads = this.#frames === this.#input ? '' : this.#frames.toBase64();
+    return { version: this.version, input: this.#input.toBase64(), payloads };
+  }
+
+  /** `started` is undefined before STARTUP. */
+  restore({ version, input, payloads }: SavedInput, started: { isCompressed: boolean } | undefined): void {
+    this.version = version;
+    if (started !== undefined) this.start(started.isCompressed);
+    this.#frames.push(Buffer.from(payloads, 'base64'));
+    this.#input.push(Buffer.from(input, 'base64'));
   }
 
   /**

@@ -4,7 +4,7 @@ import { isWriteRegion } from '../../../account/index.ts';
 import { sameSecret } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import type { Connection, ConnectionHandler } from '../../../runtime/index.ts';
+import { type Connection, type ConnectionHandler, waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
 import { fail } from '../errors.ts';
@@ -25,6 +25,7 @@ import {
 
 /** The estimated heap cost of a request that waits for authentication, besides its bytes. */
 const WAITING_REQUEST_BYTES = 500;
+const SUSPEND_POLL_MS = 5;
 
 interface Waiting {
   readonly reply: Reply;
@@ -35,7 +36,15 @@ interface Waiting {
 
 interface Credentials {
   readonly path: ContainerPath;
-  readonly key: Buffer;
+  readonly key: string;
+}
+
+/** What a connection takes along when it moves to another node. */
+interface SavedSession {
+  readonly credentials: Credentials | undefined;
+  readonly hasSeenWriteRegion: boolean;
+  /** The requests that wait for the answer to a challenge, in base64. */
+  readonly challenged: readonly { readonly data: string; readonly isText: boolean }[];
 }
 
 function credentialsOf({ args }: Request): Credentials {
@@ -43,7 +52,7 @@ function credentialsOf({ args }: Request): Credentials {
   const [, user = '', key = ''] = Buffer.from(sasl, 'base64').toString().split('\0');
   const [, database, container] = /^\/?dbs\/([^/]+)\/colls\/([^/]+)\/?$/.exec(user) ?? [];
   if (!database || !container) fail('unauthorized', 'The user name must be /dbs/DATABASE/colls/GRAPH.');
-  return { path: { database, container }, key: Buffer.from(key) };
+  return { path: { database, container }, key };
 }
 
 export class Session implements ConnectionHandler {
@@ -67,13 +76,17 @@ export class Session implements ConnectionHandler {
   }
 
   onData(data: Buffer, isText: boolean): void {
+    this.#take({ data, isText }, false);
+  }
+
+  #take(message: Message, wasChallenged: boolean): void {
     const reply = new Reply(this.#context, this.#connection, new Request(), TEXT_FORMAT);
     try {
-      const message = { data, isText };
       const body = this.#open(message, reply);
       if (reply.request.op === 'authentication') this.#authenticate(reply, body);
       else if (reply.request.op === 'close') reply.send(204);
-      else if (this.#credentials === undefined) this.#challenge(reply, message, body);
+      else if (this.#credentials === undefined)
+        this.#challenge({ reply, message, undecoded: body }, wasChallenged);
       else this.#waiting.push({ reply, message });
     } catch (error) {
       reply.fail(error);
@@ -88,6 +101,25 @@ export class Session implements ConnectionHandler {
 
   isIdle(): boolean {
     return this.#running.size + this.#waiting.length === 0;
+  }
+
+  async suspend(): Promise<string> {
+    const hasAnswered = () => this.#credentials === undefined || this.isIdle();
+    await waitUntil(this.#context.runtime, hasAnswered, { pollMs: SUSPEND_POLL_MS });
+    return JSON.stringify({
+      credentials: this.#credentials,
+      hasSeenWriteRegion: this.#hasSeenWriteRegion,
+      challenged: this.#waiting.map(({ message }) => ({ ...message, data: message.data.toString('base64') })),
+    } satisfies SavedSession);
+  }
+
+  async restore(state: string): Promise<boolean> {
+    const { credentials, hasSeenWriteRegion, challenged }: SavedSession = JSON.parse(state);
+    this.#credentials = credentials;
+    this.#hasSeenWriteRegion = hasSeenWriteRegion;
+    for (const { data, isText } of challenged)
+      this.#take({ data: Buffer.from(data, 'base64'), isText }, true);
+    return true;
   }
 
   /** Sets the reply's format, and returns the message's body. */
@@ -109,13 +141,13 @@ export class Session implements ConnectionHandler {
   /**
    * Queues a request until sign-in. Only the first gets a challenge, whose answer starts or refuses them all.
    */
-  #challenge(reply: Reply, message: Message, body: Buffer): void {
-    const bytes = this.#unauthenticatedBytes + body.length + WAITING_REQUEST_BYTES;
+  #challenge(waiting: Required<Waiting>, wasChallenged: boolean): void {
+    const bytes = this.#unauthenticatedBytes + waiting.undecoded.length + WAITING_REQUEST_BYTES;
     if (bytes > LIMITS.unauthenticatedBytes)
       fail('unauthorized', 'Too many requests wait for authentication.');
     this.#unauthenticatedBytes = bytes;
-    if (this.#waiting.length === 0) reply.send(407);
-    this.#waiting.push({ reply, message, undecoded: body });
+    if (this.#waiting.length === 0 && !wasChallenged) waiting.reply.send(407);
+    this.#waiting.push(waiting);
   }
 
   #authenticate(reply: Reply, body: Buffer): void {
