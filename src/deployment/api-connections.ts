@@ -3,8 +3,8 @@
  * opened.
  *
  * That region is the connection's *routing target*. When the endpoint leads to another one, as after a
- * failover, the connection is *stale*. It is then closed, so that its client connects again. A connection that
- * moves (see movable-connection.ts) is bound to its new target.
+ * failover, the connection is *stale*. It is then closed, so that its client connects again. A connection
+ * that moves (see movable-connection.ts) is bound to its new target.
  */
 
 import type { ApiName } from '../api/protocol/index.ts';

@@ -5,7 +5,7 @@ import type { ApiContext, ApiName, Statement, StatementResult } from '../../src/
 import type { Settings } from '../../src/base/index.ts';
 import { RequestForwarder } from '../../src/engine/index.ts';
 import { API_LOADERS, type Region, RegionApis } from '../../src/region/index.ts';
-import type { HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
+import type { AcceptConnection, HttpRequest, HttpResponse } from '../../src/runtime/index.ts';
 import type { SeededRandom } from '../simulation/environment/seeded-random.ts';
 import { MemoryConnection } from './memory-connection.ts';
 import { RegionDeployment, type RegionDeploymentOptions } from './region-deployment.ts';
@@ -24,6 +24,7 @@ export interface ApiEndpoint {
   release(): void;
   /** `port` is the one that the client has dialed. */
   connect(port?: number): MemoryConnection;
+  readonly accept: AcceptConnection;
   handle(request: HttpRequest): Promise<HttpResponse>;
   runStatement(statement: Statement): Promise<StatementResult>;
 }
@@ -92,6 +93,7 @@ export async function openApiDeployment(
       runtime: region.runtime,
       nowMs: () => region.runtime.nowMs(),
       connect: (port) => new MemoryConnection((connection) => apis.accept(api, connection), port),
+      accept: (connection) => apis.accept(api, connection),
       handle: async (request) => apis.handle(api, request),
       release: () => apis.release(),
       noteFeedRead: apis.noteFeedRead,

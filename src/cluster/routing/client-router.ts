@@ -95,7 +95,7 @@ export class ClientRouter {
   readonly #targets = new WeakMap<ApiTarget, Target>();
   #writer: { readonly address: string; readonly apis: ApiTarget } | undefined;
   readonly #writerAddresses = new WeakMap<ApiTarget, string>();
-  /** Two policies, so that a client of the write region waits for it, and does not move to this read region. */
+  /** Two policies, so that a client of the write region never moves to this read region. */
   readonly #moves: Record<'regional' | 'writer', MovePolicy>;
 
   constructor(options: ClientRouterOptions) {

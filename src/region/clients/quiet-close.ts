@@ -3,8 +3,8 @@
  * nor Gremlin can ask a client to leave, and their drivers repeat no write.
  *
  * That moment is just after a response: a client that has not sent its next request at once is pausing, and
- * has the whole pause to connect again. For a client that never pauses, no moment is safe. It should then lose
- * only requests that have not begun.
+ * has the whole pause to connect again. For a client that never pauses, no moment is safe. It should then
+ * lose only requests that have not begun.
  */
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 

@@ -89,8 +89,8 @@ export interface ConnectionHandler {
    */
   release?(): void;
   /**
-   * The caller holds further input back. Resolves when every whole request has its response, with the state of
-   * the conversation, or with undefined if the connection has closed. The handler can still go on.
+   * The caller holds further input back. Resolves when every whole request has its response, with the state
+   * of the conversation, or with undefined if the connection has closed. The handler can still go on.
    */
   suspend?(): Promise<string | undefined>;
   /** Continues the conversation of another handler, before any input. False if these APIs do not serve. */

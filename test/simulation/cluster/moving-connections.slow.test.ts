@@ -1,7 +1,5 @@
 // Cassandra and Gremlin clients keep their connections while the shard behind them changes its leader.
 import { expect, test, vi } from 'vitest';
-import { ByteQueue } from '../../../src/api/cassandra/wire/byte-queue.ts';
-import { takeSegment, toSegments } from '../../../src/api/cassandra/wire/segments.ts';
 import { ApiConnections } from '../../../src/deployment/index.ts';
 import { API_LOADERS } from '../../../src/region/index.ts';
 import { USER } from '../../kit/api-deployment.ts';
@@ -9,7 +7,6 @@ import {
   CREATE_KEYSPACE,
   errorCodeOf,
   frame,
-  inVersion5,
   queryFrame,
   signIn,
   sized,
@@ -101,24 +98,14 @@ test.each([
   }),
 );
 
-test('a conversation moves at any point: in its handshake, in a frame and in a segment', () =>
+test('a conversation moves at any point: before its handshake, in it, and in a frame', () =>
   play(4, 1, async (_cluster, endpoints, handOver) => {
     const query = queryFrame('SELECT n FROM ks.t');
-    const segmentOf = (data: Buffer) => toSegments(data, 0);
-    const opcodeIn = (segment: Buffer) => {
-      const queue = new ByteQueue();
-      queue.push(segment);
-      return takeSegment(queue, true, 1_000)[4];
-    };
     const begin = async (endpoint) => {
-      const [silent, started, segmented] = [0, 1, 2].map(() => endpoint('cassandra').connect());
+      const [silent, started] = [0, 1].map(() => endpoint('cassandra').connect());
       await started.request(startupFrame());
       const split = await signIn(endpoint('cassandra'), KEY);
       split.send(query.subarray(0, 12));
-      await segmented.request(inVersion5(startupFrame({ COMPRESSION: 'lz4' })));
-      await segmented.request(segmentOf(inVersion5(SIGN_IN)));
-      const options = segmentOf(inVersion5(frame(5)));
-      segmented.send(options.subarray(0, 5));
       const challenged = endpoint('gremlin').connect();
       const send = (op, args) => challenged.request(JSON.stringify({ requestId: 'r', op, args }));
       await send('eval', { gremlin: 'g.inject(7)' });
@@ -126,7 +113,6 @@ test('a conversation moves at any point: in its handshake, in a frame and in a s
         await ask(silent, startupFrame());
         await ask(started, SIGN_IN);
         await ask(split, query.subarray(12));
-        expect(opcodeIn(await segmented.request(options.subarray(5)))).toBe(6);
         const response = await send('authentication', { SASL: btoa(`\0/dbs/db/colls/graph\0${KEY}`) });
         expect(JSON.parse(response).result.data).toEqual([7]);
       };

@@ -13,6 +13,7 @@ import {
   sized,
   startupFrame,
 } from '../../../kit/cql-client.ts';
+import { MemoryConnection } from '../../../kit/memory-connection.ts';
 
 const { regions, endpoint } = await openApiDeployment('cassandra', { regions: ['A'] });
 const run = (text) => regions.until(cqlRows(endpoint('A'), text));
@@ -43,8 +44,8 @@ function payloadsOf(data, isCompressed) {
   return Buffer.concat(payloads);
 }
 
-async function connect({ compression = '', key = KEYS.primary } = {}) {
-  const connection = endpoint('A').connect();
+async function connect({ compression = '', key = KEYS.primary, accept = endpoint('A').accept } = {}) {
+  const connection = new MemoryConnection(accept);
   const wrapped = (data) => toSegments(data, compression ? 0 : undefined);
   const receive = async () => payloadsOf(await regions.until(connection.receive()), compression !== '');
   const ask = (data) => {
@@ -60,6 +61,19 @@ async function connect({ compression = '', key = KEYS.primary } = {}) {
 }
 
 describe.each(['', 'lz4'])('segments, with compression "%s"', (compression) => {
+  test('go on at another handler, in the middle of a frame and of a segment', async () => {
+    const handlers = [];
+    const accept = (connection) => handlers[handlers.push(endpoint('A').accept(connection)) - 1];
+    const { connection, wrapped } = await connect({ compression, accept });
+    const request = query('SELECT k FROM ks.t');
+    const input = Buffer.concat([wrapped(request.subarray(0, 12)), wrapped(request.subarray(12))]);
+    connection.send(input.subarray(0, -5));
+    const next = new MemoryConnection(accept);
+    expect(await handlers[1].restore(await handlers[0].suspend())).toBe(true);
+    const response = payloadsOf(await regions.until(next.request(input.subarray(-5))), compression !== '');
+    expect([response[0], response[4]]).toEqual([0x85, 8]);
+  });
+
   test('carry a frame that is longer than one of them, both ways', async () => {
     const { ask } = await connect({ compression });
     const value = Buffer.concat([randomBytes(150_000), Buffer.alloc(150_000)]);
