@@ -51,9 +51,10 @@ export interface PartitionWriter extends PartitionReader {
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
 export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'writes'> {
   readonly items: ReadableItems &
-    Pick<PartitionItems, 'flushed' | 'collect' | 'owesNotices'> & {
+    Pick<PartitionItems, 'flushed' | 'collect'> & {
       readonly dirty: Pick<DirtyItems, 'feed'>;
     };
+  readonly sequencer: Pick<Sequencer, 'notices' | 'options'>;
   readonly stored: StoredViews;
   readonly replay: ReplayRules;
 }

@@ -30,7 +30,7 @@ import { isPresumed } from '../write/open-repeats.ts';
 import { logRevision } from '../write/revision-writes.ts';
 
 /** No region has this origin, so `isOurs` gives it to the first region. */
-const NO_ORIGIN: Origin = 0;
+export const NO_ORIGIN: Origin = 0;
 const CORRECTIONS_AT_ONCE = 64;
 /** The first region may have forgotten an attempt. The others give its repeat up after this many rounds. */
 const OPEN_ROUNDS_MAX = 3600;

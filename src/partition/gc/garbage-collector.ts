@@ -25,7 +25,7 @@ import { isLargeItem, LargeMerges } from '../look-ahead/large-merges.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import { compactHistories } from '../write/rewrites.ts';
-import { Corrector } from './corrector.ts';
+import { Corrector, NO_ORIGIN } from './corrector.ts';
 import type { Horizon } from './horizon.ts';
 import type { Leftovers } from './leftovers.ts';
 import { storedLeftovers } from './unsettled-items.ts';
@@ -82,8 +82,8 @@ export class GarbageCollector {
       // The partition may have been dropped or split since the round began.
       if (partition.isEnded || partition.applied.isUnfinished) continue;
       // A region that is still catching up must not write, and has nothing stable until it has caught up.
-      if (partition.items.owesNotices && stableIn(partition).total() > 0)
-        await reportVisibility(partition, isOurs);
+      if (partition.sequencer.notices.beginRound() && stableIn(partition).total() > 0)
+        await reportVisibility(partition, isOurs, members());
       if (partition.deletions.all.length > 0)
         await sweepDeletions(partition, { ...this.#options, stable: stableIn(partition), isOurs });
       if (partition.items.unsettled.overgrown.size > 0 && !partition.isEnded)
@@ -310,17 +310,20 @@ function collectibleDirtyKeys({ items }: FlushablePartition): ItemKey[] {
   return items.dirty.keysWhere((dirty) => !dirty.isPacked && isCollectible(dirty.peek().state));
 }
 
-/** A region that may not write now tries again in the next round, and the other regions log notices too. */
+/**
+ * A home or the first region has the first turn, and the others follow by origin. A standby logs no notice:
+ * its origin is not `isOurs`. A region that may not write now tries again in the next round.
+ */
 async function reportVisibility(
-  partition: FlushablePartition,
+  { writes, sequencer }: FlushablePartition,
   isOurs: (origin: Origin) => boolean,
+  members: readonly Origin[],
 ): Promise<void> {
+  const { origin } = sequencer.options;
+  if (!isOurs(origin)) return;
+  const turn = isOurs(NO_ORIGIN) ? 0 : members.filter((member) => member <= origin).length;
   try {
-    for (
-      let durable = partition.writes.reportVisibility(isOurs);
-      durable;
-      durable = partition.writes.reportVisibility(isOurs)
-    )
+    for (let durable = writes.reportVisibility(turn); durable; durable = writes.reportVisibility(turn))
       await durable;
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;

@@ -7,7 +7,7 @@
  * so no lock is needed. A transaction passes *drafts* instead: its net effect on each item.
  */
 import { finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
-import { type HybridTime, type Origin, unixMs } from '../../causality/index.ts';
+import { type HybridTime, unixMs } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
@@ -280,15 +280,15 @@ export class LocalWrites implements TransactionHost {
   }
 
   /**
-   * Logs a notice for a batch of the items that a unique key has hidden or revealed, or a takeover has rolled
-   * back, so that the change feed reports them. Undefined if there are none. A standby logs none: its
-   * origin is not `isOurs`.
+   * Logs a notice for a batch of the items that are due; see changes/notices.ts. Undefined if there are none.
    * @throws DatabaseError if this region may not write now.
    */
-  reportVisibility(isOurs: (origin: Origin) => boolean): Promise<void> | undefined {
-    if (!isOurs(this.#options.origin)) return undefined;
-    const keys = this.#items.takeUnreported(() => this.admit());
-    return keys && this.#commitChanges(noticeChanges(this.headOf(this.commitPoint().stamp), keys));
+  reportVisibility(turn: number): Promise<void> | undefined {
+    this.#sequencer.applied.finish();
+    const keys = this.#sequencer.notices.due(turn);
+    if (keys.length === 0) return undefined;
+    this.admit();
+    return this.#commitChanges(noticeChanges(this.headOf(this.commitPoint().stamp), keys));
   }
 
   #commitChanges(changes: readonly Change[]): Promise<void> | undefined {

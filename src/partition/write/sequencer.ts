@@ -10,6 +10,7 @@ import type { Lsn } from '../../log/index.ts';
 import type { ItemOperation, StoredPut } from '../../merge/index.ts';
 import type { HeldItem } from '../cache/held-item.ts';
 import type { PartitionItems } from '../cache/partition-items.ts';
+import { Notices } from '../changes/notices.ts';
 import { type Change, type Entry, retryRecordsOf } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
@@ -50,6 +51,7 @@ export class Sequencer {
   readonly applied: AppliedPosition;
   readonly durable: DurableLog;
   readonly watches = new KeyWatches();
+  readonly notices: Notices;
   readonly options: Options;
   readonly #host: Host;
   readonly #items: PartitionItems;
@@ -59,6 +61,7 @@ export class Sequencer {
   constructor(host: Host, items: PartitionItems, applied: AppliedPosition, options: Options) {
     this.applied = applied;
     this.durable = new DurableLog(applied);
+    this.notices = new Notices(items, applied);
     this.#host = host;
     this.#items = items;
     this.options = options;
@@ -73,6 +76,7 @@ export class Sequencer {
   applyChange(key: ItemKey, before: HeldItem | undefined, operation: ItemOperation): StoredPut | undefined {
     this.applied.noteItem(operation);
     this.watches.note(key);
+    this.notices.note(key, before, operation);
     if (operation.kind !== 'delete' || !isWholeKey(key)) return this.#items.apply(key, before, operation);
     for (const bound of operation.incarnations) this.applied.noteNumber(bound);
     const { dot, incarnations: bounds, isDecided, generation } = operation;
@@ -134,6 +138,7 @@ export class Sequencer {
   /** Gives the entries of a long commit their LSNs. Returns the LSN before them. */
   beginLong(commit: UnfinishedCommit, places: readonly EntryPlace[]): Lsn {
     this.applied.finish();
+    this.notices.gather();
     const tail = this.applied.lsn;
     this.applied.setUnfinished(commit);
     this.#host.versions?.noteLongCommit(this.#host);

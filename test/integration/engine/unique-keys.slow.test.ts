@@ -295,11 +295,12 @@ describe('two regions that wrote the same unique value', () => {
     const partition = west.host.get([...west.host.numbers()][0]);
     const logged = async (stable, isOurs) => {
       const before = partition.tail();
-      await west.host.collect(
-        () => new VersionVector(stable),
-        () => isOurs,
-        () => [1, 2],
-      );
+      for (let round = 0; round < 6; round++)
+        await west.host.collect(
+          () => new VersionVector(stable),
+          () => isOurs,
+          () => [1, 2],
+        );
       return partition.tail() - before;
     };
     expect([await logged([[1, 1]], false), await logged([], true), await logged([[1, 1]], true)]).toEqual([
