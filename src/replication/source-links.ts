@@ -169,7 +169,7 @@ export class SourceLinks {
 
   tickLinks(nowMs: number): void {
     const missing = this.#intake.missing(MISSING_MS);
-    this.#reach.miss(missing, nowMs);
+    this.#reach.miss([...missing, ...this.#options.levels.takeOverdue()], nowMs);
     for (const link of this.#links.values()) {
       if (link.isLive) this.#reach.note(link.member.origin, nowMs);
       link.tick(missing.size > 0);

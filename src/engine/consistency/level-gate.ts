@@ -25,6 +25,8 @@ export interface LevelGate {
   onReported(listener: (partition: PartitionNumber) => void): () => void;
   /** Tells replication that a request waits until other regions have the writes that are durable here. */
   expedite(): void;
+  /** Tells replication that a request has long waited for writes of these origins. */
+  noteOverdue(origins: readonly Origin[]): void;
   /** The writes that another region is known to have had: a prefix of its log. */
   knownOf(partition: PartitionNumber, origin: Origin): VersionVector;
   /**

@@ -42,7 +42,7 @@ import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './que
 
 export interface ForwardingOptions extends PositionOptions {
   readonly region: string;
-  readonly gate: Pick<LevelGate, 'kind' | 'holdsLease' | 'expedite'>;
+  readonly gate: Pick<LevelGate, 'kind' | 'holdsLease' | 'expedite' | 'noteOverdue'>;
   readonly forwarder: Forwarder;
 }
 

@@ -23,10 +23,13 @@ export interface PositionOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly host: Pick<PartitionHost, 'get'>;
-  readonly gate: Pick<LevelGate, 'expedite'>;
+  readonly gate: Pick<LevelGate, 'expedite' | 'noteOverdue'>;
   readonly containers: Containers;
   readonly operationTimeoutMs: number;
 }
+
+/** As long as replication lets an entry wait for its dependency. */
+const OVERDUE_MS = 1_000;
 
 /** What this shard has on disk of the places. Another region is going to wait for that. */
 export function positionsOf(options: PositionOptions, places: readonly Place[]): Position[] {
@@ -108,15 +111,16 @@ async function reach(options: PositionOptions, position: Position, endMs: number
     while (!partition.vector.coversAll(demand)) {
       const before = partition.vector.meet(demand).total();
       const waitMs = Math.min(endMs - runtime.monotonicMs(), operationTimeoutMs * RETRY_SHARE);
-      if (waitMs > 0) await coveredOrLate(runtime, partition, demand, waitMs);
+      if (waitMs > 0) await coveredOrLate(options, partition, demand, waitMs);
       if (partition.vector.meet(demand).total() === before) return false;
     }
   }
   return true;
 }
 
+/** A slow link need not hold the request up: once the writes are overdue, all regions are asked for them. */
 function coveredOrLate(
-  runtime: Runtime,
+  { runtime, gate }: PositionOptions,
   partition: PartitionReader,
   demand: VersionVector,
   waitMs: number,
@@ -124,11 +128,15 @@ function coveredOrLate(
   return new Promise((resolve, reject) => {
     const covering = partition.durable.covering(demand);
     if (covering === undefined) return resolve();
-    const cancel = runtime.after(waitMs, () => {
-      covering.cancel();
-      resolve();
+    let cancel = runtime.after(Math.min(waitMs, OVERDUE_MS), () => {
+      const lacking = [...demand.entries()].filter(([origin, n]) => partition.vector.get(origin) < n);
+      if (waitMs >= OVERDUE_MS) gate.noteOverdue(lacking.map(([origin]) => origin));
+      cancel = runtime.after(Math.max(0, waitMs - OVERDUE_MS), () => {
+        covering.cancel();
+        resolve();
+      });
     });
-    void covering.promise.then(resolve, reject).then(cancel);
+    void covering.promise.then(resolve, reject).then(() => cancel());
   });
 }
 

@@ -46,6 +46,7 @@ export class Levels {
   readonly #replicationLag: ReplicationLag;
   readonly #reportListeners = new Set<(partition: PartitionNumber) => void>();
   readonly #expediteListeners = new Set<() => void>();
+  readonly #overdue = new Set<Origin>();
   #demand: LevelDemand;
   #hasBegun: boolean;
 
@@ -260,6 +261,18 @@ export class Levels {
   onExpedite(listener: () => void): () => void {
     this.#expediteListeners.add(listener);
     return () => this.#expediteListeners.delete(listener);
+  }
+
+  /** A request has long waited for writes of these origins, which another region may pass on sooner. */
+  noteOverdue(origins: readonly Origin[]): void {
+    for (const origin of origins) this.#overdue.add(origin);
+  }
+
+  /** The origins that `noteOverdue` has named since the previous call. */
+  takeOverdue(): Origin[] {
+    const origins = [...this.#overdue];
+    this.#overdue.clear();
+    return origins;
   }
 
   /** The writes that another region is known to have had on its disk. */

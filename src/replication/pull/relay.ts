@@ -10,7 +10,7 @@ export interface RelayQuestion {
   readonly retired: Iterable<Origin>;
   /** The members with which this region has a working session. */
   readonly reachable: ReadonlySet<Origin>;
-  /** Origins whose entries are overdue as dependencies of buffered entries. */
+  /** Origins whose entries are overdue for buffered entries or for a request. */
   readonly missed: Iterable<Origin>;
 }
 
