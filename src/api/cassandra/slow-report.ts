@@ -7,7 +7,7 @@ import { type Token, Tokens } from './cql/tokens.ts';
 import { ERROR_CODES, errorKindOf } from './errors.ts';
 import type { Plan } from './plan/plan.ts';
 import type { Request, Result } from './request.ts';
-import { keyOf } from './statement-subject.ts';
+import { keyOf, subjectOf } from './statement-subject.ts';
 
 const TOKENS_MAX = 2000;
 /** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
@@ -24,6 +24,8 @@ export function noteIfSlow(
   const durationMs = runtime.monotonicMs() - request.arrivedMs;
   const { table, source, suggestedIndex } = plans[0] ?? {};
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
+  const decidedIn = deciderOf(request, plans);
+  if (decidedIn !== undefined) slowLog?.noteDecided('cassandra', table.path, decidedIn, undefined);
   const kind = source.kind !== 'select' ? 'write' : request.examined <= 1 ? 'read' : 'query';
   // A statement without a charge, such as one that changes the schema, has touched no row.
   if (result !== undefined && request.charge > 0)
@@ -40,6 +42,7 @@ export function noteIfSlow(
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
     errorCode: error === undefined ? undefined : ERROR_CODES[errorKindOf(error, kind === 'write')],
+    decidedIn,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
   });
   const { partitions = [] } = request;
@@ -54,6 +57,14 @@ export function noteIfSlow(
     revision: request.node.context.engine.account.revision,
   });
   if (slowLog.wants(durationMs)) slowLog.report(durationMs, describe, request.trace);
+}
+
+/** This region, if it has run the statements as the decider or as a home. */
+function deciderOf({ node }: Request, plans: readonly Plan[]): string | undefined {
+  const { forwarder, engine } = node.context;
+  if (forwarder?.mayDecide !== true) return undefined;
+  const statements = plans.map((plan) => ({ plan }));
+  return subjectOf(forwarder, statements, false) === undefined ? undefined : engine.region;
 }
 
 /** Lists a request on a user's table in `GET /running`, until the caller calls the result. */

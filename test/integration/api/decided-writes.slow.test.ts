@@ -283,6 +283,13 @@ test.each([
   expect(await all(DECIDED['NoSQL If-Match'])).toEqual([true, true, true]);
 });
 
+test('the metric counts lightweight transactions, and no other CQL', async () => {
+  const { all, slowLog } = await open();
+  for (const text of ['INSERT INTO t (k) VALUES (1) IF NOT EXISTS', 'INSERT INTO t (k) VALUES (2)'])
+    await all(({ cql }) => cql(text));
+  expect(slowLog.decided.take()).toEqual([{ api: 'cassandra', region: 'A', count: 3 }]);
+});
+
 test('--merge keeps a lightweight transaction local', async () => {
   const { all, regions } = await open({ merge: true });
   for (const region of regions.names) regions.isolate(region);
