@@ -32,7 +32,7 @@ export interface RequestContext {
    * operation does, and that of a write to a home. A write that does not wait is never cancelled.
    */
   readonly awaitsMajority?: boolean | undefined;
-  /** Ends that wait before the request's deadline. */
+  /** Ends that wait before the request's deadline. The answer then has a `confirmedIn` of 1. */
   readonly majorityTimeoutMs?: number | undefined;
   /** Set by the shard that runs a decided write, and never sent on. */
   readonly decision?: Decision | undefined;
@@ -87,7 +87,10 @@ export interface ResultHead {
   readonly time?: HybridTime | undefined;
   /** The home, or the decider of a write with a condition. Undefined for a local write. */
   readonly decidedIn?: string | undefined;
-  /** For a decided write that has waited for a majority: how many regions have it at least. */
+  /**
+   * For a decided write that has waited for a majority: how many regions have it at least. If that is 1, the
+   * wait has ended at `majorityTimeoutMs`, and a takeover may cancel the write.
+   */
   readonly confirmedIn?: number | undefined;
   /** The number and size of the items in the partition. */
   readonly usage?: Pick<ContainerUsage, 'itemCount' | 'itemBytes'> | undefined;

@@ -86,7 +86,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
 }
 
 /** See nodes/homes.ts. */
-interface ForwardedTransaction {
+export interface ForwardedTransaction {
   readonly lsid: Value;
   readonly userId: string | undefined;
   /** As the other region knows the client. */
@@ -95,6 +95,8 @@ interface ForwardedTransaction {
   readonly startedMs: number;
   readonly to: Destination;
   isOpen: boolean;
+  /** False while it has only read. */
+  mayHaveWritten: boolean;
 }
 
 /** See capped/capped-trimmer.ts. */
@@ -199,6 +201,8 @@ export class Operation extends Fields {
   lacking: readonly Position[] | undefined;
   /** Set if one region decides the command's writes. */
   decided: Decided | undefined;
+  /** Set once `wtimeout` has ended the wait of a decided write. A takeover may cancel that write. */
+  isUnconfirmed = false;
   /** For the first statement of a transaction: the collection whose decider it has come to. */
   anchor: ContainerPath | undefined;
   transaction: OpenTransaction | undefined;
@@ -281,7 +285,14 @@ export class Operation extends Fields {
     const timestamp = seenTimestampOf(this);
     const seen = timestamp === undefined ? 0 : timeOf(timestamp);
     const afterTime = Math.max(this.timeAfter(collection), this.services.clock.isPlausible(seen) ? seen : 0);
-    return this.decided ? { afterTime, ...this.decided.context, ...scope } : { afterTime, ...scope };
+    if (this.decided === undefined) return { afterTime, ...scope };
+    // A command waits for its `wtimeout` only once.
+    return {
+      afterTime,
+      ...this.decided.context,
+      ...(this.isUnconfirmed && { majorityTimeoutMs: 0 }),
+      ...scope,
+    };
   }
 
   /** A timestamp that this node has not issued before. */
@@ -296,6 +307,7 @@ export class Operation extends Fields {
     const earlier = this.written.get(key)?.time;
     const time = own === undefined ? earlier : Math.max(own, earlier ?? 0);
     this.charge += charge;
+    if (confirmedIn === 1) this.isUnconfirmed = true;
     this.written.set(key, { scope, head: { containerRid, rangeId, sessionToken, confirmedIn }, time });
     if (lastTime !== undefined) this.services.clock.observe(lastTime);
     this.noteStep();

@@ -46,6 +46,9 @@ const WRITES = [
 /** Errors with these statuses reveal nothing of the stored items. */
 const TELLING_NOTHING: readonly number[] = [403, 408, 410, 429, 449, 503];
 
+/** An unconfirmed answer leaves this long before the deadline, which would replace it by an error. */
+const ANSWER_MS = 100;
+
 export class DecidedOperations {
   readonly #options: Options;
   readonly #majorities: Majorities;
@@ -155,15 +158,18 @@ export class DecidedOperations {
     const answer = await running.catch(async (error: unknown) => {
       if (error instanceof DatabaseError && TELLING_NOTHING.includes(error.kind.status)) throw error;
       const containerRid = this.#options.directory.findContainer(path.database, path.container)?.rid ?? '';
-      await this.#confirm(awaiting, [error instanceof ResultError ? error.head : { containerRid }], false);
-      throw error;
+      const range = error instanceof ResultError ? error.head : { containerRid };
+      throw (await this.#confirm(awaiting, [range], false)) ? error : unconfirmed(awaiting);
     });
     const heads = headsOf(answer);
     const isWide = 'rows' in answer && partitionKey === undefined;
     const ranges = isWide ? [{ containerRid: answer.containerRid }] : heads;
     // A bulk request may have read more after its last entry.
-    await this.#confirm(awaiting, ranges, awaiting.decision.hasEntry === true && !('results' in answer));
-    for (const head of [answer, ...heads]) Object.assign(head, { confirmedIn: this.#majorities.size });
+    const restsOnEntry = awaiting.decision.hasEntry === true && !('results' in answer);
+    const isConfirmed = await this.#confirm(awaiting, ranges, restsOnEntry);
+    if (!isConfirmed && !this.#hasOwnLimit(awaiting)) throw unconfirmed(awaiting);
+    const confirmedIn = isConfirmed ? this.#majorities.size : 1;
+    for (const head of [answer, ...heads]) Object.assign(head, { confirmedIn });
     return answer;
   }
 
@@ -176,11 +182,20 @@ export class DecidedOperations {
     return this.#confirmed({ subject: request, decision, generation, endMs, timeoutMs }, running);
   }
 
-  /** With `restsOnEntry`, the reply rests only on the operation's entries and on what precedes them. */
-  async #confirm(awaiting: Awaiting, ranges: readonly Range[], restsOnEntry: boolean): Promise<void> {
+  /** Whether the client's limit ends the wait, and not the operation's deadline. */
+  #hasOwnLimit({ timeoutMs = Infinity }: Awaiting): boolean {
+    return timeoutMs <= this.#options.operationTimeoutMs;
+  }
+
+  /**
+   * False if no majority answers in time. With `restsOnEntry`, the reply rests only on the operation's
+   * entries and on what precedes them.
+   */
+  async #confirm(awaiting: Awaiting, ranges: readonly Range[], restsOnEntry: boolean): Promise<boolean> {
     const { region, origin, directory, runtime, lease } = this.#options;
     const { decision, generation, timeoutMs = Infinity } = awaiting;
-    const endMs = Math.min(awaiting.endMs + (lease?.extraMs() ?? 0), runtime.monotonicMs() + timeoutMs);
+    const lastMs = awaiting.endMs + (this.#hasOwnLimit(awaiting) ? -ANSWER_MS : (lease?.extraMs() ?? 0));
+    const endMs = Math.min(lastMs, runtime.monotonicMs() + timeoutMs);
     const majorities = this.#majorities;
     const goals = ranges.flatMap((range) => this.#goalsOf(range, restsOnEntry));
     // Without an entry, nothing has checked that no planned move came before the operation read.
@@ -188,18 +203,9 @@ export class DecidedOperations {
     const isKnown = decision.hasEntry || majorities.awaitAnswers(endMs);
     const isHeld = await majorities.awaitReports(goals, endMs);
     // An answer may have told of a takeover.
-    if (
-      !isHeld ||
-      !(await isKnown) ||
-      (majorities.isTakingOver && !(await majorities.awaitTakeover(endMs)))
-    ) {
-      const effect = decision.hasEntry ? 'The write may still take effect' : 'This attempt had no effect';
-      throw new DatabaseError(
-        'RequestTimeout',
-        `A majority of the write regions has not confirmed the request in time. ${effect}.`,
-      );
-    }
-    if (directory.state.fencing.generation === generation) return;
+    if (!isHeld || !(await isKnown) || (majorities.isTakingOver && !(await majorities.awaitTakeover(endMs))))
+      return false;
+    if (directory.state.fencing.generation === generation) return true;
     if (!decision.hasEntry) throw homeMoved(region);
     // A majority also reports an entry that was cancelled, or that its successor has not seen.
     if ((directory.state.fencing.outvoted?.[origin] ?? 0) > generation)
@@ -207,6 +213,7 @@ export class DecidedOperations {
         'RequestTimeout',
         `The region '${region}' was deposed; whether the write took effect is unknown.`,
       );
+    return true;
   }
 
   #goalsOf({ containerRid, rangeId }: Range, restsOnEntry: boolean): Goal[] {
@@ -225,6 +232,14 @@ export class DecidedOperations {
       return { containerRid, rangeId: record.id, family: partition.family, writes };
     });
   }
+}
+
+function unconfirmed({ decision }: Awaiting): DatabaseError {
+  const effect = decision.hasEntry ? 'The write may still take effect' : 'This attempt had no effect';
+  return new DatabaseError(
+    'RequestTimeout',
+    `A majority of the write regions has not confirmed the request in time. ${effect}.`,
+  );
 }
 
 function headsOf(answer: ResultHead | JointResult): ResultHead[] {

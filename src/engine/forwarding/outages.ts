@@ -24,7 +24,11 @@ export class Outages {
     return lastMs - sinceMs < BRIEF_MS ? RETRY_AFTER_MS : undefined;
   }
 
-  /** A region has decided a request. */
+  has(region: string): boolean {
+    return this.#runtime.monotonicMs() - (this.#byRegion.get(region)?.lastMs ?? -Infinity) < FORGOTTEN_MS;
+  }
+
+  /** A region has answered a request. */
   end(region: string): void {
     this.#byRegion.delete(region);
   }

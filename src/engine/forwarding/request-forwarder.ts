@@ -156,6 +156,18 @@ export class RequestForwarder {
   }
 
   /**
+   * Whether the last request has failed to reach the subject's decider, so that one which can do without it
+   * need not wait. Finds out in the background whether it answers again.
+   */
+  isCutOffFrom(subject: Subject): boolean {
+    const { region } = this.#deciderFor(subject);
+    if (!this.#outages.has(region) || region === this.#engine.region) return false;
+    if (this.#own.inbox?.isLinked(region)) return false;
+    void this.tell(region, QUORUM_API, [], []).then((isHeard) => isHeard && this.#outages.end(region));
+    return true;
+  }
+
+  /**
    * The answer of the API in the region that decides; undefined if that has become this one.
    * @throws DatabaseError `ServiceUnavailable` if the request had no effect, `RequestTimeout` if it may have
    * had one, and as `demandWriteRole` for this region.

@@ -126,8 +126,8 @@ test('a change stream that has shown cancelled writes reports the restored docum
   expect(await follow()).toEqual(documents);
 });
 
-test('the feed of latest versions reports the restored item', async () => {
-  const { regions, settled } = await open();
+test.each(['latest', 'all'])('the feed of %s versions reports the restored item once', async (mode) => {
+  const { regions } = await open({ container: { changeFeedPolicy: { retentionDuration: 60 } } });
   const items = regions.items('A');
   await regions.until(
     items.upsert({ path: PATH, partitionKey: ['p'], body: json({ id: 'a', pk: 'p', n: 1 }) }),
@@ -136,18 +136,20 @@ test('the feed of latest versions reports the restored item', async () => {
   await regions.run(3_000);
   let start = { kind: 'now' };
   const follow = async () => {
-    const { etag, rows } = await regions.until(items.changes({ path: PATH, mode: 'latest', start }));
+    const { etag, rows } = await regions.until(items.changes({ path: PATH, mode, start }));
     start = { kind: 'etag', etag };
-    return rows.map((row) => JSON.parse(String(row))).at(-1);
+    return rows.map((row) => JSON.parse(String(row))).map((row) => (row.current ?? row).n);
   };
   await follow();
   regions.isolate('A');
   await regions.refusal(items.patch({ ...itemOf('a'), isSerial: true }, increment('/n')));
-  expect(await follow()).toMatchObject({ n: 2 });
-  await regions.run(3_000);
-  await settled();
-  await regions.run(20_000);
-  expect(await follow()).toMatchObject({ n: 1 });
+  const reported = await follow();
+  for (let second = 0; second < 30; second++) {
+    if (second === 4) regions.heal();
+    await regions.run(1_000);
+    reported.push(...(await follow()));
+  }
+  expect(reported).toEqual([2, 1]);
 });
 
 test('the retry of a cancelled write runs again, also after a restart', async () => {
@@ -333,15 +335,6 @@ test('a deposed region that is back can be made a home at once, and stays it', a
   await regions.run(8_000);
   expect(directory.state.fencing.generation).toBe(generation);
   expect(directory.state.containers[rid].term).toMatchObject({ region: 'B', predecessors: [] });
-});
-
-test('wtimeout ends the wait for a majority', async () => {
-  const { regions, run } = await open();
-  regions.isolate('B');
-  const startMs = regions.runtime.elapsedMs;
-  const writeConcern = { w: 'majority', wtimeout: 500 };
-  await expect(run('B', { ...SALE, writeConcern })).rejects.toMatchObject({ code: 50 });
-  expect(Math.floor((regions.runtime.elapsedMs - startMs) / 500)).toBe(1);
 });
 
 test.each(['cut', 'kill'])(

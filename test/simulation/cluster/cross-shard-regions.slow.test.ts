@@ -214,3 +214,29 @@ test.each(['has committed in both shards', 'is in doubt in one shard'])(
       expect([0, 1].flatMap((shard) => preparedIn('A', shard))).toEqual([]);
     }),
 );
+
+test.each([2, 15, 25, 40, 70, 'in doubt'])(
+  'a repeated commit tells the outcome of one whose decider is lost (after %s ms)',
+  (moment) =>
+    playTransfers({}, async ({ cluster, run, stage, balances }) => {
+      const session = { lsid: { id: 'moving' }, txnNumber: 1, autocommit: false };
+      const statement = await stage(run, session);
+      const learn = moment === 'in doubt' ? keepInDoubt('A') : () => undefined;
+      void statement(COMMIT).catch(() => undefined);
+      await cluster.sleep(moment === 'in doubt' ? 500 : moment);
+      const heal = cluster.isolate(['A1', 'A2']);
+      const successor = await connectTo(cluster, 'C1');
+      const repeated = { ...COMMIT, ...session, writeConcern: { w: 'majority' }, $db: 'admin' };
+      let outcome = 'HostUnreachable';
+      for (let attempts = 0; attempts < 4 && outcome === 'HostUnreachable'; attempts++)
+        outcome = await successor.run(repeated).then(
+          () => 'ok',
+          ({ codeName }) => codeName,
+        );
+      learn();
+      heal();
+      await cluster.sleep(30_000);
+      const expected = { ok: [90, 110], NoSuchTransaction: [100, 100] }[outcome];
+      for (const node of ['A1', 'B1', 'C1']) expect(await balances(node), outcome).toEqual(expected);
+    }),
+);

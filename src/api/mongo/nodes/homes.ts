@@ -3,22 +3,25 @@
  *
  * A transaction runs where its first statement's collection is decided, or where its last attempt was
  * sent (session/next-attempts.ts). The session's node here remembers where it has begun, and sends its later
- * commands, its cursors' included, to the same place.
+ * commands, its cursors' included, to the same place. One that begins with a read runs here if that region
+ * cannot be reached. Its first write to a decided collection then ends the attempt (session/transaction.ts).
  */
 
 import { isGone } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import type { ContainerPath, Place, Position, RequestForwarder, Served } from '../../../engine/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
-import { type Doc, decodeDocument, doc, MongoError, toNumber } from '../bson/index.ts';
+import { type Doc, decodeDocument, doc, firstName, MongoError, toNumber } from '../bson/index.ts';
 import { firstPath, mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
-import { Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
+import { type ForwardedTransaction, Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
+import { majorityKnowsCommits } from '../session/commit-outcome.ts';
 import type { Advice } from '../session/next-attempts.ts';
 import { TRANSACTION_LIFETIME_MS } from '../session/provisionals.ts';
+import { noSuchTransaction } from '../session/transaction-errors.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
 import { reasonIn } from '../write/decided-commands.ts';
@@ -61,6 +64,8 @@ const ROLE_ERRORS: readonly unknown[] = [
   'NotPrimaryNoSecondaryOk',
   'ShutdownInProgress',
 ];
+/** The commands of a transaction that write nothing. */
+const READS = ['find', 'aggregate', 'distinct', 'getMore', 'killCursors'];
 const SESSION_ENDS = ['endSessions', 'killSessions', 'killAllSessions'];
 /** Most transactions end before they need a renewal. */
 const RENEWAL_AGE_MS = 500;
@@ -158,7 +163,7 @@ function runUnlessParked(request: Request): Promise<Reply> {
 /** Undefined, at once or after a handover, if the command runs in this region. */
 function forward(forwarder: RequestForwarder, request: Request): Promise<Answer | undefined> | undefined {
   const { services, command } = request;
-  const { forwardedTransactions: transactions, engine } = services;
+  const { forwardedTransactions: transactions } = services;
   const isTransaction = command.has('autocommit');
   const session = isTransaction || transactions.size > 0 ? (sessionOf(command.get('lsid')) ?? '') : '';
   const txnNumber = toNumber(command.get('txnNumber'));
@@ -168,11 +173,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   if (known !== undefined && known.userId !== request.client.userId)
     return Promise.reject(new MongoError('Unauthorized', 'The session belongs to another user'));
   if (command.has('commitTransaction')) services.nextAttempts.take(session);
-  if (known !== undefined && txnNumber <= known.txnNumber && !isGone(engine.account, known.to.region)) {
-    const isEnd = command.has('commitTransaction') || command.has('abortTransaction');
-    if (isEnd && txnNumber === known.txnNumber) known.isOpen = false;
-    return forwarder.continueAt(known.to, 'mongo', messageOf(request), { timeoutMs });
-  }
+  if (known !== undefined && txnNumber <= known.txnNumber && !isReplaced(services, known.to.region))
+    return continueTransaction(forwarder, request, known, timeoutMs);
   if (known !== undefined && txnNumber > known.txnNumber) abort(forwarder, request, session);
   if (transactions.size > 0) for (const id of endedSessions(request)) abort(forwarder, request, id);
 
@@ -187,6 +189,8 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     : reasonIn(services, command, path) !== undefined;
   const subject = { path, isSerial, isLong: isStart || mayWriteMany(command) };
   if (!forwarder.isNeeded(subject)) return undefined;
+  const mayOnlyRead = isStart && advice?.decided === undefined && isRead(command);
+  if (mayOnlyRead && forwarder.isCutOffFrom(subject)) return undefined;
   if (command.has('txnNumber'))
     services.sessions.noteForwarded(services, sessionOf(command.get('lsid')) ?? '');
   const begun = {
@@ -196,6 +200,7 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
     client: messageOf(request).client,
     startedMs: services.runtime.nowMs(),
     isOpen: true,
+    mayHaveWritten: !isRead(command),
   };
   const endMs = services.runtime.monotonicMs() + limitMs;
   const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
@@ -211,9 +216,44 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
       if (isStart) transactions.set(session, { ...begun, to });
     },
   });
-  return sending.then((answer) => {
+  return (mayOnlyRead ? sending.catch(unlessUnsent) : sending).then((answer) => {
     if (isStart && answer === undefined) transactions.delete(session);
     return answer;
+  });
+}
+
+function isRead(command: Doc): boolean {
+  return READS.includes(firstName(command) ?? '');
+}
+
+function unlessUnsent(error: unknown): undefined {
+  if (!isEngineError(error, 'ServiceUnavailable')) throw error;
+}
+
+/** Whether the other regions now answer for the transactions that have begun in `region`. */
+function isReplaced(services: Services, region: string): boolean {
+  const { account } = services.engine;
+  return (
+    isGone(account, region) || (account.absent?.[region] === 'deposed' && majorityKnowsCommits(services))
+  );
+}
+
+function continueTransaction(
+  forwarder: RequestForwarder,
+  request: Request,
+  known: ForwardedTransaction,
+  timeoutMs: number,
+): Promise<Answer> {
+  const { command } = request;
+  const isCommit = command.has('commitTransaction');
+  const isOwn = toNumber(command.get('txnNumber')) === known.txnNumber;
+  if (isOwn && (isCommit || command.has('abortTransaction'))) known.isOpen = false;
+  else if (!isRead(command)) known.mayHaveWritten = true;
+  const sending = forwarder.continueAt<Answer>(known.to, 'mongo', messageOf(request), { timeoutMs });
+  if (!isCommit || known.mayHaveWritten) return sending;
+  // The driver would repeat the commit for as long as the cut lasts, whereas its next attempt can read here.
+  return sending.catch((error: unknown) => {
+    throw isEngineError(error, 'ServiceUnavailable', 'RequestTimeout') ? noSuchTransaction() : error;
   });
 }
 
@@ -292,6 +332,8 @@ export async function serveForwarded(
 
 /** A statement that has written nothing may have read any partition. */
 function placesOf(command: Doc, reply: Doc, operation: Operation | undefined): Place[] {
+  // The client's `wtimeout` is over, so its region must not wait for the writes either.
+  if (operation?.isUnconfirmed) return [];
   const written = [...(operation?.written.values() ?? [])].map(({ scope: { path, partitionKey } }) => ({
     path,
     partitionKey,

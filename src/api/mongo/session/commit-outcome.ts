@@ -6,14 +6,32 @@
  * A commit stores a *retry record* with its writes, under its session and transaction number. A missing
  * record proves nothing while an earlier attempt may still be running. So those attempts are first *fenced*:
  * the shards are told to refuse them from now on.
+ *
+ * A region that does not answer cannot be fenced so. But where every commit waits for a majority, a takeover
+ * has either brought that region's commit to its successor, or cancelled it (decision 199).
  */
+import {
+  type AccountState,
+  decidingRegions,
+  isWriteRegion,
+  majorityOf,
+  needsMajority,
+  pendingTerms,
+  shardsInTakeover,
+  writeRegions,
+} from '../../../account/index.ts';
 import type { Engine } from '../../../engine/index.ts';
+import { sleep } from '../../../runtime/index.ts';
 import { doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Operation, type Services } from '../operation.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
-import { endEarlierAttempts } from './earlier-attempts.ts';
+import { endEarlierAttempts, WAIT_MS } from './earlier-attempts.ts';
+
+/** A silent decider is soon replaced, so it first gets little time. That doubles with each round. */
+const FIRST_ANSWER_MS = 1_000;
+const PAUSE_MS = 200;
 
 /** The collections that the commit may have written to, or may still write to. */
 function candidatesOf({ retry, services: { catalog } }: Operation): Collection[] {
@@ -41,12 +59,13 @@ export async function isCommitted(operation: Operation): Promise<boolean> {
 /**
  * Whether an earlier attempt of the commit succeeded. It fences those attempts, so none can succeed after a
  * false.
- * @throws MongoError 217 if a region that may hold the commit does not answer.
+ * @throws MongoError 217 if a region that may hold the commit does not answer, and no takeover can tell.
  */
 export async function settleCommit(operation: Operation, sinceMs: number): Promise<boolean> {
   if (await isCommitted(operation)) return true;
   const { engine } = operation.services;
   if (operation.retry === undefined) throw unknownOutcome();
+  if (majorityKnowsCommits(operation.services)) return settleByMajority(operation);
   const regions = isOnlyWriter(engine, sinceMs)
     ? [undefined]
     : engine.account.regions.map(({ name }) => name);
@@ -62,6 +81,51 @@ export async function settleCommit(operation: Operation, sinceMs: number): Promi
   if (silent.every((region) => region === undefined))
     throw new MongoError('HostUnreachable', 'A shard that may hold the commit does not answer');
   throw unknownOutcome();
+}
+
+/**
+ * Whether a majority can tell the outcome of any commit. A repeated commit does not name its collections,
+ * so none may merge. With half of the write regions offline, a takeover sets no fence.
+ */
+export function majorityKnowsCommits({ engine: { account }, catalog, forwarder }: Services): boolean {
+  if (forwarder === undefined || !needsMajority(account)) return false;
+  const isDecided = ({ path }: Collection): boolean =>
+    forwarder.decidesConditions(path) || forwarder.homeOf(path) !== undefined;
+  return (
+    writeRegions(account).length >= majorityIn(account) &&
+    [...catalog.list(), ...catalog.provisional].every(isDecided)
+  );
+}
+
+/** Of all write regions, offline ones included. */
+function majorityIn(account: AccountState): number {
+  return majorityOf(account.regions.filter(({ name }) => isWriteRegion(account, name)).length);
+}
+
+/**
+ * Asks until all regions that decide have answered within one term. They have every commit of their
+ * predecessors that stands. The majority shows that no other region has taken over meanwhile.
+ */
+async function settleByMajority(operation: Operation): Promise<boolean> {
+  const { engine, runtime } = operation.services;
+  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, operation.remainingMs);
+  for (let waitMs = FIRST_ANSWER_MS; runtime.monotonicMs() < endMs; await sleep(runtime, PAUSE_MS)) {
+    const before = engine.account;
+    if (shardsInTakeover(before).length > 0 || pendingTerms(before).length > 0) continue;
+    const deciders = decidingRegions(before);
+    const regions = writeRegions(before)
+      .map(({ name }) => name)
+      .filter((name) => deciders.has(name) || before.absent?.[name] === undefined);
+    const search = { collections: candidatesOf(operation), regions, isPersistent: false, waitMs };
+    const silent = await endEarlierAttempts(operation, search);
+    if (await isCommitted(operation)) return true;
+    const answered = regions.filter((name) => !silent.includes(name));
+    const needed = [...deciders, ...decidingRegions(engine.account)];
+    const isWhole = answered.length >= majorityIn(before) && needed.every((name) => answered.includes(name));
+    if (isWhole && engine.account.epoch === before.epoch) return false;
+    waitMs *= 2;
+  }
+  throw new MongoError('HostUnreachable', 'The region that decides the transaction does not answer');
 }
 
 /** `settleCommit` for a transaction whose client is not asking. */

@@ -14,7 +14,7 @@ import { MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Operation } from '../operation.ts';
 
-const WAIT_MS = 10_000;
+export const WAIT_MS = 10_000;
 const POLL_MS = 50;
 
 export interface Search {
@@ -23,6 +23,8 @@ export interface Search {
   readonly regions: readonly (string | undefined)[];
   /** Whether to ask again while a region does not answer, as during its restart. */
   readonly isPersistent: boolean;
+  /** How long a region has to answer, if less than `WAIT_MS`. */
+  readonly waitMs?: number;
 }
 
 /**
@@ -31,10 +33,10 @@ export interface Search {
  */
 export async function endEarlierAttempts(
   operation: Operation,
-  { collections, regions, isPersistent }: Search,
+  { collections, regions, isPersistent, waitMs = WAIT_MS }: Search,
 ): Promise<Search['regions']> {
   const { runtime } = operation.services;
-  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, operation.remainingMs);
+  const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, waitMs, operation.remainingMs);
   const endIn = async (servedBy: string | undefined, collection: Collection): Promise<boolean> => {
     for (;;) {
       const forwardTimeoutMs = Math.max(POLL_MS, endMs - runtime.monotonicMs());

@@ -73,6 +73,9 @@ export class Sessions implements SessionTable {
         return await command.run(operation);
       } catch (error) {
         throw asRetryable(operation, error);
+      } finally {
+        // A takeover may cancel these statements, so a retry must ask for their retry records.
+        if (operation.isUnconfirmed) session.completed.clear();
       }
     };
     session.attempt = session.attempt?.then(attempt, attempt) ?? attempt();
@@ -198,11 +201,14 @@ async function commit(operation: Operation, command: Command, session: Session):
     const outcome = operation.body.has('writeConcern')
       ? settleCommit(operation, operation.startedMs - SESSION_TIMEOUT_MINUTES * 60_000)
       : isCommitted(operation);
-    if (!(await outcome)) throw noSuchTransaction();
+    const hasCommitted = await outcome.catch((error: unknown) => {
+      throw asRetryable(operation, error);
+    });
+    if (!hasCommitted) throw noSuchTransaction();
   }
   const reply =
     transaction === undefined ? new Map() : await runInTransaction(operation, command, transaction);
-  await operation.services.provisionals.publish(id, txnNumber);
+  if (!operation.isUnconfirmed) await operation.services.provisionals.publish(id, txnNumber);
   return reply;
 }
 

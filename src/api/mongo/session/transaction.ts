@@ -23,8 +23,7 @@ import { isEngineError } from '../error-reply.ts';
 import type { Modification, OpenTransaction, Operation } from '../operation.ts';
 import { admissionOf, admitted } from '../patient-operation.ts';
 import { BSON_BYTES_MAX } from '../wire/message.ts';
-import { markDecided, reasonIn } from '../write/decided-commands.ts';
-import { TRANSACTION } from '../write/deciding.ts';
+import { markCommitDecided, reasonIn } from '../write/decided-commands.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { encodeResult } from '../write/retry.ts';
 import { settleCommit } from './commit-outcome.ts';
@@ -90,7 +89,7 @@ export class Transaction implements OpenTransaction {
   #isAtHome = false;
   /** Set if it has come here for a collection's home, to read it or to write to it. */
   readonly #anchor: 'read' | 'write' | undefined;
-  /** The first collection that it writes to as the decider or as the home. */
+  /** The first collection that it writes to as the decider or as a home. */
   #decided: { readonly path: ContainerPath; readonly isSerial: boolean } | undefined;
   /** See `Operation.lacking`. The snapshot may lack these writes. */
   #lacking: readonly Position[];
@@ -145,7 +144,7 @@ export class Transaction implements OpenTransaction {
     this.renew(operation.startedMs);
     operation.transaction = this;
     const decided = isCommit && this.hasWritten() ? this.#decided : undefined;
-    if (decided) markDecided(operation, decided.path, decided.isSerial ? TRANSACTION : undefined);
+    if (decided) markCommitDecided(operation, decided.path, decided.isSerial);
     operation.services = isCommit ? admitted(operation.services, this.#admission) : this.creations.services;
   }
 
@@ -274,7 +273,10 @@ export class Transaction implements OpenTransaction {
       (this.#anchor === 'read' && reasonIn(services, body, path) === undefined);
     if (!forwarder.isNeeded({ path, isSerial: true })) {
       if (this.#decided?.isSerial !== true) this.#decided = { path, isSerial: true };
-    } else if (!isKept()) {
+    } else if (isKept()) {
+      // Only a commit that waits for a majority has an outcome that the home's successor can tell.
+      this.#decided ??= { path, isSerial: false };
+    } else {
       this.#advise({ decided: path, awaited: [path] });
       const name = `${path.database}.${path.container}`;
       throw new MongoError(
@@ -320,14 +322,16 @@ export class Transaction implements OpenTransaction {
     if (!this.#isActive) throw noSuchTransaction();
   }
 
-  /** Idempotent: a repeated commit gets the outcome of the first. */
+  /** Idempotent: a repeated commit gets the outcome of the first. See also `Operation.isUnconfirmed`. */
   commit(operation: Operation): Promise<void> {
     this.#commit =
       this.#commit?.catch(async (error: unknown) => {
         if (!isUndecided(error)) throw error;
         if (!(await settleCommit(operation, this.#startedMs))) throw noSuchTransaction();
       }) ?? this.#commitOnce(operation);
-    return this.#commit;
+    return this.#commit.catch((error: unknown) => {
+      if (!operation.isUnconfirmed) throw error;
+    });
   }
 
   abort(): void {
@@ -374,6 +378,7 @@ export class Transaction implements OpenTransaction {
       mayHaveCommitted = true;
       const staged = { snapshot: this.#snapshot, footprint: this.#footprint, hasShards: this.#tracksReads };
       await commitWrites({ ...staged, preparedMs: () => this.#preparedMs }, operation);
+      if (operation.isUnconfirmed) throw new MongoError('HostUnreachable', 'No majority has the commit yet.');
     } catch (error) {
       mayHaveCommitted &&= !isRefused(error);
       throw error;

@@ -64,6 +64,7 @@ export async function onceReplicated(
   running: Doc | Promise<Doc>,
 ): Promise<Doc> {
   const reply = await running;
+  if (operation.isUnconfirmed) return reply;
   const written = [...operation.written.values()];
   // The reply to a decided write has waited for a majority already.
   if (written.every(({ head: { confirmedIn = 1 } }) => confirmedIn > replicas)) return reply;
@@ -87,6 +88,11 @@ function concernErrorOf(error: unknown): Doc {
   if (error instanceof MongoError)
     return doc({ code: error.code, codeName: error.codeName, errmsg: error.message });
   if (!(error instanceof QuorumError)) throw error;
+  return replicationTimeout();
+}
+
+/** The `writeConcernError` after `wtimeout`. */
+export function replicationTimeout(): Doc {
   return doc({
     code: CODES.WriteConcernFailed,
     codeName: 'WriteConcernFailed',
