@@ -42,7 +42,7 @@ export class Reach {
     this.#reachedAtMs.delete(origin);
   }
 
-  /** Records the origins whose entries are overdue for other entries or a request. Call it at a steady pace. */
+  /** Records the origins that are overdue for an entry or a request. Call it at a steady pace. */
   miss(origins: Iterable<Origin>, nowMs: number): void {
     for (const origin of origins) this.#missedUntilMs.set(origin, nowMs + MISSED_FOR_MS);
     for (const [origin, untilMs] of this.#missedUntilMs)

@@ -34,8 +34,8 @@ export function markIfDecided(operation: Operation): void {
 }
 
 /**
- * A commit waits for a majority also with `w: 1`. A driver repeats it with `w: majority`, so a successor could
- * not tell that the first attempt may still merge, and the transaction could run twice.
+ * A commit waits for a majority also with `w: 1`. A driver repeats it with `w: majority`, so a successor
+ * could not tell that the first attempt may still merge, and the transaction could run twice.
  */
 export function markCommitDecided(operation: Operation, path: ContainerPath, isSerial: boolean): void {
   const context = { ...majorityContextOf(operation), awaitsMajority: true, isSerial };
