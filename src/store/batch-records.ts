@@ -1,9 +1,10 @@
 /** The records of a batch, from its first write until it is a file. */
-import { assert, compareBytes, sortInTurns } from '../base/index.ts';
+import { assert, compareBytes, finishInTurns } from '../base/index.ts';
 import { compareAt, compareRecords, copyInto, type StoredRecord } from './files/record.ts';
 import type { RunFile } from './files/run-file.ts';
 import type { RunWriter } from './files/run-writer.ts';
 import { NO_BYTES, returnBuffer, takeBuffer } from './files/spare-buffers.ts';
+import { sortRecordSteps } from './record-order.ts';
 import { ALL_KEYS, type KeyRange, prefixOf } from './runs.ts';
 
 const CHUNK_BYTES = 256 << 10;
@@ -56,7 +57,7 @@ export class BatchRecords {
   async writeTo(writer: RunWriter, turn: () => Promise<void>): Promise<RunFile> {
     try {
       for (const prefix of Float64Array.from(this.#groups.keys()).sort()) {
-        const sorted = await sortInTurns(this.#groups.get(prefix) ?? [], compareRecords, turn);
+        const sorted = await finishInTurns(sortRecordSteps(this.#groups.get(prefix) ?? []), turn);
         for (let place = 0; place < sorted.length;) {
           place = addSome(sorted, place, writer);
           await (writer.isFull ? writer.drain() : turn());
