@@ -104,7 +104,13 @@ export const WORKLOADS = [
     rows: [
       ...LOAD,
       { name: 'upsert, three regions', call: upsert, warmUp: WARM_WRITES, count: 6_400, isWrite: true },
-      { name: 'MongoDB replace, three regions', call: replace, warmUp: 2_560, count: 4_800, isWrite: true },
+      {
+        name: 'MongoDB replace, three regions',
+        call: replace,
+        warmUp: WARM_WRITES,
+        count: 12_800,
+        isWrite: true,
+      },
     ],
   },
   {

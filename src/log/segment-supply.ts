@@ -13,14 +13,13 @@ import { writeZeros } from './segment-scan.ts';
 import type { SpareSegments } from './spare-segments.ts';
 
 /**
- * The bytes zeroed and synced in one step, and the pause between steps. A disk serializes syncs, so an append
+ * The bytes zeroed or read in one step, and the pause between steps. A disk serializes syncs, so an append
  * may have to wait for one step. This gives at most 64 MiB/s; a faster log makes the fill urgent.
  */
 const STEP_BYTES = 256 << 10;
 const REST_MS = 4;
 /** The step size once a writer is waiting, and the smallest segment that such a writer gets. */
 const URGENT_STEP_BYTES = 4 << 20;
-const WARMING_BYTES = 1 << 20;
 /** The size of a segment without zeros. It is small, because small groups may follow the large ones. */
 const UNFILLED_BYTES = 8 << 20;
 
@@ -132,7 +131,7 @@ export class SegmentSupply {
       const mark = markOf(this.#runtime.uuid());
       const header = { number: preparation.number, mark, seed: seedOf(mark), logId: this.#logId };
       await file.write(0, [encodeSegmentHeader(header)]);
-      const allocated = isSpare ? await adoptSpare(file, preparation) : DATA_START;
+      const allocated = isSpare ? await this.#adopt(file, preparation) : DATA_START;
       const capacity = preparation.isFilled
         ? await this.#fill(file, allocated, preparation)
         : await extendSparsely(file, Math.max(allocated, Math.min(preparation.bytes, UNFILLED_BYTES)));
@@ -145,6 +144,22 @@ export class SegmentSupply {
       await this.#disk.remove(unfinished).catch(() => undefined);
       throw error;
     }
+  }
+
+  /**
+   * Cuts a spare to the wanted size, and returns its size. Reads it into the page cache, because an append to
+   * part of an uncached page would wait for the disk to read that page.
+   */
+  async #adopt(file: DiskFile, preparation: Preparation): Promise<number> {
+    const size = Math.max(DATA_START, Math.min(await file.size(), preparation.bytes));
+    await file.truncate(size);
+    // V8 would answer a segment's worth of new buffers with a major collection.
+    const scratch = Buffer.allocUnsafeSlow(STEP_BYTES);
+    for (let at = DATA_START; at < size && !preparation.isUrgent; at += STEP_BYTES) {
+      await file.read(at, Math.min(STEP_BYTES, size - at), scratch);
+      if (!preparation.isUrgent) await this.#rest(preparation);
+    }
+    return size;
   }
 
   /** Extends the file with zeros from `start` on, syncs it, and returns its size. */
@@ -172,18 +187,6 @@ export class SegmentSupply {
       };
     });
   }
-}
-
-/**
- * Cuts a spare to the wanted size, and returns its size. Reads it into the page cache, because an append to
- * part of an uncached page would wait for the disk to read that page.
- */
-async function adoptSpare(file: DiskFile, preparation: Preparation): Promise<number> {
-  const size = Math.max(DATA_START, Math.min(await file.size(), preparation.bytes));
-  await file.truncate(size);
-  for (let at = DATA_START; at < size && !preparation.isUrgent; at += WARMING_BYTES)
-    await file.read(at, Math.min(WARMING_BYTES, size - at));
-  return size;
 }
 
 /** Gives the file its size without writing to it, syncs it, and returns that size. */

@@ -122,7 +122,7 @@ export interface StoreFiles {
 
 /** An atomic write batch. Call either `commit` or `abandon`, exactly once. */
 export interface StoreBatch {
-  /** `undefined` deletes. Later writes of one key win. */
+  /** Copies the key and the value. `undefined` deletes. Later writes of one key win. */
   set(key: Uint8Array, value: Uint8Array | undefined): void;
   /** Takes back the writes so far to the keys in [from, to). */
   retract(from: Uint8Array, to: Uint8Array): void;

@@ -95,7 +95,7 @@ class MemoryStore implements Store {
       retract: (from, to) => {
         writes = writes.filter(({ key }) => Buffer.compare(key, from) < 0 || Buffer.compare(key, to) >= 0);
       },
-      set: (key, value) => void writes.push({ key, value }),
+      set: (key, value) => void writes.push({ key: Buffer.from(key), value: value && Buffer.from(value) }),
       commit: () => this.write(writes),
       abandon: async () => undefined,
     };

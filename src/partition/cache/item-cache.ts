@@ -6,14 +6,7 @@
  *
  * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
  */
-import {
-  ByteWriter,
-  fmix32,
-  hashText,
-  type TextSpan,
-  unsharedBytes,
-  WeightedCache,
-} from '../../base/index.ts';
+import { fmix32, hashText, type TextSpan, unsharedBytes, WeightedCache } from '../../base/index.ts';
 import {
   bytesOfSteps,
   type Incarnation,
@@ -23,7 +16,7 @@ import {
   visiblePut,
 } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
+import { encodeDocument, lendDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentCache } from './document-cache.ts';
 import type { HeldItem } from './held-item.ts';
 import { HintTable } from './hint-table.ts';
@@ -49,9 +42,6 @@ const NUMBERS_SHARE = 1 / 32;
 const DECODED_SHARE = 1 / 16;
 /** Decoded items live on the JavaScript heap, whose limit does not grow with the cache size. */
 const DECODED_BYTES_MAX = 128 << 20;
-
-/** Holds a small document until the cache has copied it. */
-const scratch = new ByteWriter();
 
 /** Caches the stored items of all partitions within one memory budget (decision 173). */
 export class ItemCache {
@@ -147,7 +137,7 @@ export class PartitionCache {
       return;
     }
     this.setNumber(key, put.incarnation);
-    const reused = documents.copies(put.body) && encodeDocument(key, put, scratch.clear());
+    const reused = documents.copies(put.body) && lendDocument(key, put);
     const record = reused && documents.copies(reused) ? reused : encodeDocument(key, put);
     documents.set(this.#owner, StoredDocument.of(put.incarnation, record, lsn), this.#flushes);
   }

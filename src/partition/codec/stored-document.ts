@@ -7,14 +7,20 @@ import { epkOf, type ItemKey } from './item-key.ts';
 import { readPut, writePut } from './put-record.ts';
 
 const documents = new ByteSlabs();
+const scratch = new ByteWriter();
+/** The scratch buffer never shrinks, so larger documents get buffers of their own. */
+const LENT_BYTES_MAX = 256 << 10;
 
 /** Encodes the `d` record of a visible item: its key, the metadata of its write, and its text. */
-export function encodeDocument(
-  key: ItemKey,
-  put: StoredPut,
-  writer = new ByteWriter(documents.take(key.length + put.body.length + 48)),
-): Buffer {
+export function encodeDocument(key: ItemKey, put: StoredPut): Buffer {
+  const writer = new ByteWriter(documents.take(key.length + put.body.length + 48));
   return writePut(writer.string(key), put).take();
+}
+
+/** The same record for a caller that copies it at once. The next call may overwrite it. */
+export function lendDocument(key: ItemKey, put: StoredPut): Buffer {
+  if (put.body.length > LENT_BYTES_MAX) return encodeDocument(key, put);
+  return writePut(scratch.clear().string(key), put).take();
 }
 
 /** Where a document record lies, and what a query needs to know of its head. */

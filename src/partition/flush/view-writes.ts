@@ -14,7 +14,7 @@ import type { HeldItem } from '../cache/held-item.ts';
 import { epkOf } from '../codec/item-key.ts';
 import { encodeState } from '../codec/record.ts';
 import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../codec/store-key.ts';
-import { encodeDocument } from '../codec/stored-document.ts';
+import { lendDocument } from '../codec/stored-document.ts';
 import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
 import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
 import { deleteCodes, writeCodes } from '../indexing/stored-vectors.ts';
@@ -68,7 +68,7 @@ export function writeViews(
     for (const term of standingTerms(old, after.key)) postings.remove(term, old.incarnation);
   }
   if (now !== undefined) {
-    batch.set(documentKey(partition, now.incarnation), encodeDocument(after.key, now));
+    batch.set(documentKey(partition, now.incarnation), lendDocument(after.key, now));
     if (old === undefined || changesSides) {
       for (const term of standingTerms(now, after.key)) postings.add(term, now.incarnation);
     }

@@ -38,8 +38,11 @@ export interface Disk {
 export type Readers = 'all' | 'owner';
 
 export interface DiskFile {
-  /** Up to `length` bytes from `position`; shorter only at the end of the file. */
-  read(position: number, length: number): Promise<Buffer>;
+  /**
+   * Up to `length` bytes from `position`; shorter only at the end of the file. The result may be a view of
+   * `scratch`, which has at least that length.
+   */
+  read(position: number, length: number, scratch?: Buffer): Promise<Buffer>;
   write(position: number, chunks: readonly Uint8Array[]): Promise<void>;
   /** Makes all bytes written so far survive a power loss (fdatasync). */
   sync(): Promise<void>;

@@ -22,6 +22,9 @@ test('writes several chunks at a position and reads them back, short only at the
   expect((await file.read(3, 4)).toString()).toBe('onet');
   expect((await file.read(6, 100)).toString()).toBe('two');
   expect(await file.read(9, 1)).toHaveLength(0);
+  const scratch = Buffer.alloc(8, '-');
+  expect((await file.read(3, 4, scratch)).toString()).toBe('onet');
+  expect(scratch.toString()).toBe('onet----');
   await file.truncate(4);
   expect(await file.size()).toBe(4);
   await file.close();

@@ -84,8 +84,7 @@ class NodeFile implements DiskFile {
     return this.#open;
   }
 
-  async read(position: number, length: number): Promise<Buffer> {
-    const buffer = Buffer.allocUnsafe(length);
+  async read(position: number, length: number, buffer: Buffer = Buffer.allocUnsafe(length)): Promise<Buffer> {
     let filled = 0;
     while (filled < length) {
       const bytes = await call<number>((done) =>
@@ -94,7 +93,7 @@ class NodeFile implements DiskFile {
       if (bytes === 0) break;
       filled += bytes;
     }
-    return filled === length ? buffer : buffer.subarray(0, filled);
+    return filled === buffer.length ? buffer : buffer.subarray(0, filled);
   }
 
   async write(position: number, chunks: readonly Uint8Array[]): Promise<void> {
