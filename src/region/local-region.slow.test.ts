@@ -20,6 +20,7 @@ const runtime = createNodeRuntime();
 async function openAlone(
   onListen = (): void => undefined,
   disk = createNodeDisk(),
+  options = {},
 ): Promise<{ local: LocalRegion; root: string }> {
   const root = await mkdtemp(join(tmpdir(), 'orrery-region-'));
   const initial = initialAccountState({
@@ -54,6 +55,7 @@ async function openAlone(
     regionsInProcess: () => 1,
     logger: loggerOf(() => undefined),
     onFatal: (reason) => fatal.push(reason),
+    ...options,
   });
   onTestFinished(async () => {
     await local.close();
@@ -83,6 +85,26 @@ test('a region that is admitted while it rebuilds its store serves once that is 
   const body = Buffer.from(JSON.stringify({ id: 'a' }));
   expect((await engine?.items.create({ path: PATH, partitionKey: ['a'], body }))?.status).toBe(201);
   expect((await engine?.items.read({ path: PATH, partitionKey: ['a'], id: 'a' }))?.status).toBe(200);
+});
+
+test('a region offers its checkpoints to the job thread, and otherwise compresses them in the pool', async () => {
+  const attempt = vi.fn(async () => undefined);
+  const compress = vi.fn(runtime.compression.compress);
+  const { local } = await openAlone(undefined, undefined, {
+    runtime: { ...runtime, jobThread: { attempt }, compression: { ...runtime.compression, compress } },
+    settings: { checkpointBytes: 2 << 20 },
+  });
+  local.admit();
+  const { resources, items } = local.region.engine;
+  await resources.createDatabase({ id: 'd' }, undefined);
+  await resources.createContainer('d', { id: 'c', partitionKey: { paths: ['/id'] } }, undefined);
+  for (let n = 0; n < 600; n++) {
+    const body = Buffer.from(JSON.stringify({ id: `${n}`, text: 'x'.repeat(4_000) }));
+    await items.create({ path: PATH, partitionKey: [`${n}`], body });
+  }
+  await vi.waitUntil(() => local.status()?.storage?.checkpointBytes > 0, { timeout: 30_000 });
+  expect(attempt).toHaveBeenCalledWith(expect.objectContaining({ name: 'checkpoint' }));
+  expect(compress).toHaveBeenCalled();
 });
 
 test('a full disk refuses writes, serves reads, and recovers when there is room', async () => {

@@ -1,5 +1,5 @@
 import { HybridClock, type OnClockAhead, PeerClocks } from '../causality/index.ts';
-import type { Runtime } from '../runtime/index.ts';
+import { type Runtime, withClocks } from '../runtime/index.ts';
 
 /** Long enough to connect and ask around the globe. After that, a region that is cut off writes anyway. */
 const CHECK_MS_MAX = 1_000;
@@ -19,15 +19,7 @@ export class RegionClock {
     const clocks = sharedClockMs ? { nowMs: () => base.nowMs(), monotonicMs: sharedClockMs } : base;
     const peers = new PeerClocks(clocks, () => this.endCheck(), onAhead);
     this.peers = peers;
-    this.runtime = {
-      nowMs: () => peers.nowMs(),
-      monotonicMs: () => base.monotonicMs(),
-      random: () => base.random(),
-      uuid: () => base.uuid(),
-      after: (delayMs, task) => base.after(delayMs, task),
-      soon: (task) => base.soon(task),
-      slices: base.slices,
-    };
+    this.runtime = withClocks(base, { nowMs: () => peers.nowMs() });
     this.hybrid = new HybridClock(this.runtime, undefined, onAhead);
   }
 

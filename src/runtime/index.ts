@@ -26,6 +26,7 @@ export { retry } from './clock/retry.ts';
 export { SliceQueue } from './clock/slice-queue.ts';
 export { waitUntil } from './clock/wait-until.ts';
 export { CLAIM_AWAITED } from './clock/waiting-tasks.ts';
+export { withClocks } from './clock/with-clocks.ts';
 export {
   damageMessage,
   fileFolder,

@@ -1,4 +1,5 @@
 import type { Runtime } from '../runtime.ts';
+import { withClocks } from './with-clocks.ts';
 
 /** A runtime whose clocks can be skewed, to test the effects of wrong clocks. */
 export interface AdjustableClocks {
@@ -15,22 +16,15 @@ export function createAdjustableClocks(base: Runtime): AdjustableClocks {
   let since = { baseMs: 0, shownMs: 0 };
   const monotonicMs = () => since.shownMs + (base.monotonicMs() - since.baseMs) * rate;
   return {
-    runtime: {
+    runtime: withClocks(base, {
       // The wall clock also includes the drift that has accumulated so far.
       nowMs: () =>
         rate === 1 && since.baseMs === since.shownMs
           ? base.nowMs() + skewMs
           : Math.floor(base.nowMs() + monotonicMs() - base.monotonicMs() + skewMs),
       monotonicMs,
-      slices: base.slices,
-      random: () => base.random(),
-      uuid: () => base.uuid(),
       after: (delayMs, task) => base.after(delayMs / rate, task),
-      soon: (task) => base.soon(task),
-      busyMs: () => base.busyMs?.() ?? 0,
-      compression: base.compression,
-      jobThread: base.jobThread,
-    },
+    }),
     adjust(error) {
       since = { baseMs: base.monotonicMs(), shownMs: monotonicMs() };
       rate = 1 + error.ppm / 1e6;
