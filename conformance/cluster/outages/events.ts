@@ -138,6 +138,8 @@ export const EVENTS = {
       await setUp.start(other);
       await until(`${other} to take clients`, () => setUp.passes(other, '/writable'));
       await eventually(() => setUp.manage('GET', '/cluster').then((view) => demandLeaders(view, false)));
+      // Within two checks the balancer leads the global name back, and cuts connections to the other region.
+      await sleep(1_000);
       return planned;
     },
     async strike(setUp, _outlast, planned) {
