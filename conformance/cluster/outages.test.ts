@@ -14,6 +14,11 @@ const SET_UPS = {
   haproxy: startHaproxySetUp,
   mongod: startReplicaSet,
 };
+/**
+ * When the node that has its socket exits, the Node.js driver of Cassandra refuses requests until it has
+ * connected again. No server can prevent that, and whether a request meets it depends on the machine's speed.
+ */
+const RECONNECTING = 'All host(s) tried for query failed';
 
 const words = process.env.OUTAGES?.match(/\S+/g) ?? [];
 const unknown = words.filter((word) => !(word in SET_UPS || word in EVENTS));
@@ -82,7 +87,8 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
     await recover(event);
     const prepared = isMongod ? undefined : await event.prepare?.(setUp);
-    await load('begin', { isBusy: !isMongod && event.isBusy?.(setUp) });
+    const keepsConnections = event.isPlanned && !event.stopsNodes?.(setUp);
+    await load('begin', { isBusy: !isMongod && (keepsConnections || event.cutsBusyClients) });
     try {
       await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'), prepared);
       await recover();
@@ -93,8 +99,10 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
       process.stdout.write(`${name}, ${id}:\n${lines.join('')}`);
     }
     for (const [api, result] of isMongod ? [] : Object.entries(results[name][id])) {
-      const more = event.isPlanned ? { errors: [] } : event.failsCleanly && { unacknowledged: 0 };
-      expect(result, api).toMatchObject({ lost: 0, doubled: 0, ...more });
+      expect(result, api).toMatchObject({ lost: 0, doubled: 0 });
+      if (event.isPlanned || event.cutsBusyClients) expect(result.unacknowledged, api).toBe(0);
+      const errors = result.errors.filter((error) => keepsConnections || error !== RECONNECTING);
+      if (event.isPlanned) expect(errors, api).toEqual([]);
     }
     passed++;
   });

@@ -1,7 +1,7 @@
 /**
  * What happens to a cluster. An event's `strike` gets the set-up, `outlast`, which waits until every
  * client works again, and the result of its `prepare`. It returns with everything restarted. `mongod` is the
- * nearest event of a replica set. `isBusy` adds the busy clients of load.mjs.
+ * nearest event of a replica set. A planned event that stops no node also has the busy clients of load.mjs.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { vi } from 'vitest';
@@ -87,6 +87,7 @@ export const EVENTS = {
   stop: {
     title: 'A node with clients is stopped',
     isPlanned: true,
+    stopsNodes: () => true,
     needsPlacement: true,
     async strike(setUp, outlast) {
       await setUp.signal(setUp.nodes[0], 'TERM');
@@ -97,14 +98,14 @@ export const EVENTS = {
   /** No moment is safe for ending a busy client's only connection. What fails must have had no effect. */
   'stop-busy': {
     title: 'A node with busy clients is stopped',
-    isBusy: () => true,
-    failsCleanly: true,
+    cutsBusyClients: true,
     needsPlacement: true,
     strike: (setUp) => restart(setUp, setUp.nodes[0]),
   },
   roll: {
     title: "A region's nodes restart in turn",
     isPlanned: true,
+    stopsNodes: () => true,
     needsPlacement: true,
     async strike(setUp) {
       for (const node of firstRegion(setUp)) await restart(setUp, node);
@@ -116,7 +117,7 @@ export const EVENTS = {
   certificates: {
     title: 'Certificates are renewed and revoked',
     isPlanned: true,
-    isBusy: (setUp) => !setUp.restartsForCertificates,
+    stopsNodes: (setUp) => setUp.restartsForCertificates,
     async strike(setUp) {
       await setUp.renewCertificates();
       await setUp.renewCertificates('--revoke');
@@ -125,7 +126,6 @@ export const EVENTS = {
   'hand-over': {
     title: 'A node hands over the shard that runs its APIs',
     isPlanned: true,
-    isBusy: () => true,
     needsPlacement: true,
     /** A node that starts alone leads all shards, and runs its APIs in the first. */
     async prepare(setUp) {
@@ -150,7 +150,6 @@ export const EVENTS = {
   'move-range': {
     title: 'Ranges move to another shard',
     isPlanned: true,
-    isBusy: () => true,
     async strike(setUp) {
       // Each shard gives the next one range of every container.
       const shards = await setUp.manage('GET', '/shards');
@@ -162,7 +161,6 @@ export const EVENTS = {
   'move-home': {
     title: 'Homes move to another region',
     isPlanned: true,
-    isBusy: () => true,
     async strike(setUp, outlast) {
       for (const region of ['West US', 'North Europe', null]) {
         for (const [database, container] of CONTAINERS.map((path) => path.split('/')))
@@ -180,7 +178,6 @@ export const EVENTS = {
   switchover: {
     title: 'PostgreSQL switches over',
     isPlanned: true,
-    isBusy: () => true,
     async strike(setUp) {
       const { primary, standby } = await rolesOf(setUp);
       const answer = await setUp.patroni(primary, '/switchover', { leader: primary, candidate: standby });
