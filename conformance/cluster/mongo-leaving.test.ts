@@ -1,5 +1,6 @@
 /** What MongoDB drivers see when their node stops or their region leaves, also through a node's tunnel. */
 import { execFile } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { MongoClient } from 'mongodb';
 import { expect, onTestFinished, test } from 'vitest';
@@ -111,4 +112,83 @@ test('transactions and commands that no driver repeats go on while leaders stop'
   expect(Object.fromEntries((await items.find().toArray()).map(({ _id, count }) => [_id, count]))).toEqual(
     counts,
   );
+});
+
+const DOCUMENTS = 3_000;
+const range = (length: number) => Array.from({ length }, (_, n) => n);
+
+// With several shards, a node that returns also takes a shard from a running node.
+test.for([1, 3])('cursors go on while all nodes restart in turn, with %i shards', async (shards) => {
+  const cluster = new RealCluster(['A'], { sharesLoopback: true });
+  onTestFinished(() => cluster.close({ keepsFiles: false }));
+  await cluster.start(['--nodes=2', `--shards=${shards}`]);
+  await cluster.local.manage('PATCH', '/account', { rateLimit: false });
+  const client = new MongoClient(cluster.ready.apis.mongo);
+  onTestFinished(() => client.close());
+  const db = client.db('m');
+  const sharded = { collection: 'c', shardKey: '_id', offerThroughput: 24_000 };
+  await db.command({ customAction: 'CreateCollection', ...sharded });
+  const [items, log] = [
+    db.collection('c'),
+    await db.createCollection('log', { capped: true, size: 1 << 22 }),
+  ];
+  await items.insertMany(range(DOCUMENTS).map((_id) => ({ _id, rank: -_id })));
+  await log.insertOne({ _id: 0 });
+  const openers = [
+    () => items.find(),
+    () => items.find().sort({ _id: 1 }),
+    () => items.find().sort({ rank: 1 }),
+    () => items.aggregate([{ $set: { one: 1 } }]),
+  ];
+  const idsOf = async (cursor, pauseMs = 0) => {
+    const ids = [];
+    for await (const { _id } of cursor) {
+      ids.push(_id);
+      if (pauseMs > 0 && !isOver) await sleep(pauseMs);
+    }
+    return ids.sort((a, b) => a - b);
+  };
+  let isOver = false;
+  let lastLogged = 0;
+  const idle = openers.map((open) => open().batchSize(10));
+  await Promise.all(idle.map((cursor) => cursor.hasNext()));
+  // One reader never pauses, and the others pause about as long as a connection must to be closed.
+  const readers = openers.map(async (open, at) => {
+    while (!isOver) expect(await idsOf(open().batchSize(5), at && at + 1)).toEqual(range(DOCUMENTS));
+  });
+  const stream = log.watch();
+  await stream.tryNext();
+  const followers = [
+    [log.find({}, { tailable: true, awaitData: true }), 0],
+    [stream, 1],
+  ].map(async ([cursor, first]) => {
+    let expected = first;
+    for await (const { _id, fullDocument = { _id } } of cursor) {
+      if (fullDocument._id === 'end') return expect(expected).toBe(lastLogged + 1);
+      expect(fullDocument._id).toBe(expected++);
+    }
+    throw new Error('the cursor has ended');
+  });
+  const writer = async () => {
+    for (; !isOver; await sleep(100)) await log.insertOne({ _id: ++lastLogged });
+    await log.insertOne({ _id: 'end' });
+  };
+  const restartAll = async () => {
+    for (const { name, host, ports } of await cluster.nodes()) {
+      const program = cluster.local.workspace.programs.get(name);
+      await program.stop('SIGTERM');
+      program.start();
+      await until(() =>
+        fetch(`http://${host}:${ports.sql}/warm`).then(
+          ({ ok }) => ok,
+          () => false,
+        ),
+      );
+    }
+  };
+  const restarts = restartAll().finally(() => {
+    isOver = true;
+  });
+  await Promise.all([...readers, ...followers, writer(), restarts]);
+  for (const cursor of idle) expect(await idsOf(cursor)).toEqual(range(DOCUMENTS));
 });

@@ -83,7 +83,7 @@ test('a range moves and a node dies, and no write is lost or applied twice', {
       try {
         for await (const { _id } of cursor) ids.push(_id);
       } catch (error) {
-        // A cursor ends with its node.
+        // A cursor ends when its node is killed.
         failures.push(`cursor: ${error.code ?? error.name}`);
         continue;
       } finally {

@@ -156,6 +156,7 @@ export class AccountNode {
     this.#detour = new Detour({ runtime, region, members, faults, progress, account: () => this.account });
     this.#apiNodes = new RegionApiNodes({
       ...common,
+      region,
       address,
       members,
       calls: this.#calls,
@@ -280,6 +281,7 @@ export class AccountNode {
     this.members.retire();
     await this.#loop.stop();
     await Promise.all([this.#held.close(failure), this.#link.close(), this.#held.erased()]);
+    await this.#apiNodes.depot.close();
   }
 
   /** Ends the node's outgoing calls. Call it after `stop`. */

@@ -46,6 +46,8 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     request: node.router.serveRequest,
     operate: placement.serve,
     askApi: apiNodes.serve,
+    putParcel: apiNodes.depot.servePut,
+    takeParcel: apiNodes.depot.serveTake,
     gossip: (caller) => {
       node.members.hear(caller);
       demandVersion(node.account, clusterVersionOf(caller));

@@ -10,7 +10,7 @@ import type {
   ShardFill,
   WriteCount,
 } from '../api/management/index.ts';
-import type { ApiName, NodeOutcome } from '../api/protocol/index.ts';
+import type { ApiName, NodeOutcome, Parcel } from '../api/protocol/index.ts';
 import type { ShardCall, ShardOutcome } from '../engine/index.ts';
 import type { LogKnowledge } from '../log/index.ts';
 import type {
@@ -96,6 +96,9 @@ export interface NodeCalls {
   };
   /** A message between the instances of an API on two nodes of a region. */
   askApi(call: { readonly api: ApiName; readonly message: unknown }): NodeOutcome;
+  /** False if the node's depot has no room, or is closed. Release 0.3.0 refuses this call and the next. */
+  putParcel(call: { readonly key: string; readonly parcel: Parcel }): boolean;
+  takeParcel(key: string): Parcel | undefined;
   /** Coordinator only: renews the write lease, and lists the live nodes and the injected faults. */
   heartbeat(caller: Member): {
     readonly revision: number;

@@ -74,6 +74,7 @@ export class Shard {
   readonly #loop: Loop;
   readonly #terms = new TermHistory();
   readonly #standby: StandbySlot;
+  readonly #resignedTerms = new WeakSet<ShardTerm>();
   #term: ShardTerm | undefined;
   #isResigning = false;
   #beganAtMs = 0;
@@ -157,6 +158,11 @@ export class Shard {
     return this.#isResigning;
   }
 
+  /** Lets the APIs move their clients' state. Call it before `releaseClients`. */
+  async handOverApis(): Promise<void> {
+    await this.#term?.local.apis?.handOver();
+  }
+
   /** Sends new clients elsewhere, and moves or ends the open connections. The term goes on. */
   releaseClients(): void {
     if (this.#term === undefined || this.#isResigning) return;
@@ -168,10 +174,14 @@ export class Shard {
   /** Lets its clients leave. Then flushes, and releases the log. */
   resign(): void {
     const [term, endTerm, { runtime }] = [this.#term, this.#endTerm, this.#options.shared];
-    if (term === undefined || this.#isResigning) return;
-    this.releaseClients();
-    const local = () => (this.#term === term ? [term.local] : []);
-    void awaitDeparture(runtime, local).then(() => endTerm());
+    if (term === undefined || this.#resignedTerms.has(term)) return;
+    this.#resignedTerms.add(term);
+    void this.handOverApis().then(async () => {
+      if (this.#term !== term || this.#isResigning) return;
+      this.releaseClients();
+      await awaitDeparture(runtime, () => (this.#term === term ? [term.local] : []));
+      endTerm();
+    });
   }
 
   /** Pauses or resumes the region, as the injected faults say. */

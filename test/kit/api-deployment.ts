@@ -22,6 +22,8 @@ export interface ApiEndpoint {
   nowMs(): number;
   /** As when the node begins to stop. */
   release(): void;
+  /** As before a node releases its clients. */
+  handOver(): Promise<void>;
   /** `port` is the one that the client has dialed. */
   connect(port?: number): MemoryConnection;
   readonly accept: AcceptConnection;
@@ -96,6 +98,7 @@ export async function openApiDeployment(
       accept: (connection) => apis.accept(api, connection),
       handle: async (request) => apis.handle(api, request),
       release: () => apis.release(),
+      handOver: () => apis.handOver(),
       noteFeedRead: apis.noteFeedRead,
       runStatement: (statement) => apis.runStatement(api, statement),
     };

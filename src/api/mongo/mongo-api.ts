@@ -1,5 +1,5 @@
 import { withForwardableWrites } from '../../engine/index.ts';
-import { type Cancel, CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
+import { type Cancel, CooperativeScheduler, type Runtime, waitUntil } from '../../runtime/index.ts';
 import type { ApiContext, ConnectionApi } from '../protocol/index.ts';
 import { Activity } from './activity.ts';
 import { ObjectId } from './bson/index.ts';
@@ -10,6 +10,7 @@ import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
 import { toMongoError } from './error-reply.ts';
 import { type ForwardedCommand, renewForwarded, serveForwarded } from './nodes/homes.ts';
+import { moveCursors } from './nodes/moved-cursors.ts';
 import { type NodeMessage, RegionNodes, type WatermarkMessage } from './nodes/region-nodes.ts';
 import { answerNode } from './nodes/relay.ts';
 import type { Services } from './operation.ts';
@@ -23,10 +24,13 @@ import { AnsweringShards } from './session/snapshot-company.ts';
 import { SpanForecast } from './session/span-forecast.ts';
 import { Watermarks } from './session/watermarks.ts';
 import { runStatement } from './statement.ts';
+import { Monitors } from './wire/monitors.ts';
 import { Scram } from './wire/scram.ts';
 import { Topology } from './wire/topology.ts';
 import { WireConnection } from './wire/wire-connection.ts';
 import { deleteExpired, EXPIRY_INTERVAL_MS } from './write/ttl-monitor.ts';
+
+const TRANSACTIONS_WAIT = { pollMs: 2, timeoutMs: 1_000 };
 
 /** Creates the MongoDB API of one region. */
 export function createMongoApi(context: ApiContext): ConnectionApi {
@@ -48,6 +52,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     vacate: (holder, by) => provisionals.vacate(holder, by),
   });
   const nodes = new RegionNodes(context);
+  const [cursors, sessions] = [new Cursors(), new Sessions()];
   const services: Services = {
     ...context,
     nodes,
@@ -57,10 +62,11 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     temporaries: new Temporaries(catalog, runtime),
     activity: new Activity(Number.parseInt(processId.hex.slice(8, 15), 16)),
     capped: new CappedTrimmer(),
-    cursors: new Cursors(),
+    cursors,
     forwardedTransactions: new Map(),
+    monitors: new Monitors(runtime, nodes),
     nextAttempts: new NextAttempts(),
-    sessions: new Sessions(),
+    sessions,
     shards: new AnsweringShards(),
     spans: new SpanForecast(),
     scram: new Scram(context),
@@ -76,6 +82,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
   return {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
+    handOver: () => moveCursors(services, cursors).then(() => awaitTransactions(services, sessions)),
     answerNode: (message) => answerNode(services, message as NodeMessage),
     serveForwarded: async (message, lacking) => {
       const sent = message as ForwardedCommand | WatermarkMessage;
@@ -89,6 +96,16 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
       services.topology.close();
     },
   };
+}
+
+/** A transaction cannot move, so a node that leaves waits briefly for a moment at which none is open. */
+async function awaitTransactions(
+  { runtime, forwardedTransactions }: Services,
+  sessions: Sessions,
+): Promise<void> {
+  const haveEnded = () =>
+    !sessions.hasOpenTransaction && !forwardedTransactions.values().some(({ isOpen }) => isOpen);
+  await waitUntil(runtime, haveEnded, TRANSACTIONS_WAIT);
 }
 
 function objectIdGenerator(runtime: Runtime): () => ObjectId {

@@ -36,6 +36,7 @@ import { type Context, Evaluator, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
+import type { Bookmark } from './query/bookmark.ts';
 import { ReadWork } from './query/read-work.ts';
 import {
   type ClusterClock,
@@ -51,6 +52,7 @@ import type { AnsweringShards } from './session/snapshot-company.ts';
 import type { SpanForecast } from './session/span-forecast.ts';
 import type { DocumentPlace } from './session/transaction-errors.ts';
 import type { Watermarks } from './session/watermarks.ts';
+import type { Monitors } from './wire/monitors.ts';
 import type { Scram } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
 
@@ -69,6 +71,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly cursors: CursorTable;
   /** By session: its latest transaction, if that runs in another region. */
   readonly forwardedTransactions: Map<string, ForwardedTransaction>;
+  readonly monitors: Monitors;
   readonly nextAttempts: NextAttempts;
   readonly nodes: RegionNodes;
   readonly temporaries: Temporaries;
@@ -108,6 +111,9 @@ export interface Trimmer {
 /** See session/cursors.ts. */
 export interface CursorTable {
   readonly size: number;
+  /** Whether cursors leave this node as soon as they are idle. */
+  readonly isMoving: boolean;
+  has(id: bigint): boolean;
   open(operation: Operation, collection: string, source: CursorSource): Promise<Doc>;
   getMore(request: Operation): Promise<Doc>;
   kill(id: bigint, by?: Operation): boolean;
@@ -191,6 +197,10 @@ export class Operation extends Fields {
   readonly work = new ReadWork();
   /** For a `getMore`: the operation that opened the cursor. */
   continued: Operation | undefined;
+  /** Set if the scan of the command's cursor can go on at another node. */
+  bookmark: Bookmark | undefined;
+  /** Set if the command only reopens a cursor that comes from another node, with these unsent results. */
+  moved: { readonly id: bigint; readonly sentCount: number; readonly documents: Buffer[] } | undefined;
   /** Whether the operation is a change stream or a tailable cursor, whose waiting is not slowness. */
   isAwaiting = false;
   /** What the read concern asks of the engine. */
@@ -341,7 +351,7 @@ export class Operation extends Fields {
   /** The evaluation context of the command, or of one of its statements. */
   contextFor(collection: Collection | undefined, statement: Fields = this): Context {
     const context: Context = {
-      nowMs: this.startedMs,
+      nowMs: this.bookmark?.start?.nowMs ?? this.startedMs,
       tally: this.work,
       evaluator: this.evaluator,
       random: () => this.services.runtime.random(),

@@ -114,7 +114,7 @@ async function runInDatabase(
   };
   const operation = new Operation(services, client, body);
   if (statement.transaction !== undefined) operation.snapshot = readingFrom(services, statement.transaction);
-  const isRelayed = statement.continuation !== undefined && !services.nodes.isAlone;
+  const isRelayed = statement.continuation !== undefined && services.nodes.all.length > 0;
   const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
   // The reply may hold documents that are already encoded.
   const decoding = decodeSteps(encodeDocument(result), { containers: Infinity }, 'document');

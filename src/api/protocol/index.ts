@@ -36,6 +36,7 @@ export { isRateLimit, isThrottled, RETRY_LIMITS_MS, retryDelayMs } from './overl
 export {
   type Api,
   type ApiContext,
+  type ApiDepot,
   type ApiFactory,
   type ApiKey,
   type ApiName,
@@ -43,6 +44,7 @@ export {
   type ConnectionApi,
   type HttpApi,
   type NodeOutcome,
+  type Parcel,
   type Statement,
   StatementError,
   type StatementResult,

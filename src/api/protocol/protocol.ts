@@ -26,6 +26,23 @@ export interface RegionAddress {
 /** `unreached`: the message had no effect. `unknown`: it may or may not have taken effect. */
 export type NodeOutcome = { readonly answer: unknown } | 'unreached' | 'unknown';
 
+/** State of an API on its way to another node. */
+export interface Parcel {
+  /** Plain data. */
+  readonly content: unknown;
+  readonly bytes: number;
+  /** The parcel is dropped if nobody takes it in this time. */
+  readonly lifetimeMs: number;
+}
+
+/** Where the nodes of a region keep parcels. It outlives an API, and the planned stop of a node. */
+export interface ApiDepot {
+  /** `parcel` must not reject. */
+  put(key: string, parcel: Promise<Parcel>): void;
+  /** Removes the parcel, and first waits until it is packed. It may miss one that is changing nodes. */
+  take(key: string): Promise<Parcel | undefined>;
+}
+
 /** The nodes of a cluster's region that share the work of an API. */
 export interface ApiNodes {
   /** This node's address. */
@@ -34,6 +51,7 @@ export interface ApiNodes {
   all(): readonly string[];
   /** Those of them that are about to stop running the APIs. */
   leaving?(): readonly string[];
+  readonly depot?: ApiDepot;
   /** Passes plain data to `answerNode` of the API on the node at `address`. Never rejects. */
   call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome>;
 }
@@ -62,6 +80,8 @@ export interface ApiContext {
   readonly isRegionDown?: ((region: string) => boolean) | undefined;
   /** For each shard that answers, by region: the age of the shard's oldest write that the region lacks. */
   readonly peerLagsMs?: (() => Promise<Record<string, number>[]>) | undefined;
+  /** Whether the API has released its clients, and is about to close. */
+  readonly isReleasing?: (() => boolean) | undefined;
   /** `--cassandra-peers`. */
   readonly listsAllPeers?: boolean | undefined;
   /** Absent: this process has all of the region's connections. */
@@ -143,6 +163,8 @@ export class StatementWriteError extends StatementError {}
 interface ApiBase {
   /** Rejects with StatementError or DatabaseError. */
   runStatement(statement: Statement): Promise<StatementResult>;
+  /** Moves its clients' state to other nodes, before the clients are released. The API serves on. */
+  handOver?(): Promise<void>;
   /** Answers a message of the same API on another node; see `ApiNodes.call`. */
   answerNode?(message: unknown): Promise<unknown>;
   /** Runs a request that the same API in another region has given to its `forwarder`; see its `listen`. */

@@ -4,16 +4,19 @@
  */
 import type { AccountState } from '../../account/index.ts';
 import type { ApiName, ApiNodes, NodeOutcome } from '../../api/protocol/index.ts';
-import { NoResponseError } from '../../runtime/index.ts';
+import { NoResponseError, type Runtime } from '../../runtime/index.ts';
 import type { Members } from '../members.ts';
 import type { NodeHandlers, Peers } from '../peers.ts';
+import { Depot } from './depot.ts';
 import type { NodeShards } from './node-shards.ts';
 import type { PendingCalls } from './pending-calls.ts';
 
 export interface RegionApiNodesOptions {
+  readonly runtime: Runtime;
+  readonly region: string;
   readonly address: string;
   readonly peers: Peers;
-  readonly members: Pick<Members, 'isLeaving' | 'isDeposed'>;
+  readonly members: Pick<Members, 'live' | 'isLeaving' | 'isDeposed'>;
   readonly calls: PendingCalls;
   readonly shards: Pick<NodeShards, 'front' | 'leaders'>;
   readonly account: () => AccountState | undefined;
@@ -26,6 +29,7 @@ const NONE: readonly string[] = [];
 /** The nodes of a region that lead a shard, and so run the APIs. MongoDB's sessions spread over them. */
 export class RegionApiNodes implements ApiNodes {
   readonly self: string;
+  readonly depot: Depot;
   readonly #options: RegionApiNodesOptions;
   #known: { readonly account: AccountState; readonly all: readonly string[] } | undefined;
   #leaving: readonly string[] | undefined;
@@ -33,6 +37,13 @@ export class RegionApiNodes implements ApiNodes {
   constructor(options: RegionApiNodesOptions) {
     this.self = options.address;
     this.#options = options;
+    this.depot = new Depot({ ...options, others: () => this.#others() });
+  }
+
+  #others(): string[] {
+    const { members, region } = this.#options;
+    const others = members.live().filter((node) => node.region === region && node.address !== this.self);
+    return others.map(({ address }) => address).sort((a, b) => +members.isLeaving(a) - +members.isLeaving(b));
   }
 
   all(): readonly string[] {

@@ -71,7 +71,7 @@ export class NodeShards implements ShardTransport {
     const stays = (number: number) => isFit(number) && shards.get(number)?.isResigning === false;
     if (!stays(this.#front)) {
       const fit = [...shards.keys()].filter(isFit);
-      this.#front = fit.find(stays) ?? fit[0] ?? -1;
+      this.#front = fit.find(stays) ?? (isFit(this.#front) ? this.#front : (fit[0] ?? -1));
     }
     return shards.get(this.#front);
   }

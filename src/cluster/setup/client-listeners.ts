@@ -84,11 +84,12 @@ export async function listenForClients(
     refuse: createHttpRefusal(runtime),
   });
   const opened: Pick<ApiListeners, 'close'>[] = [sql];
-  const release = (): Promise<unknown> => {
+  const release = async (): Promise<unknown> => {
+    const shards = [...(node()?.shards.values() ?? [])];
+    await Promise.all(shards.map((shard) => shard.handOverApis()));
     apis.release();
     global.release();
     // Other nodes have passed connections and commands on to this one.
-    const shards = [...(node()?.shards.values() ?? [])];
     for (const shard of shards) shard.releaseClients();
     const departure = awaitDeparture(runtime, () => shards.flatMap(({ term }) => term?.local ?? []));
     // The connections that this node passes on need their time too.

@@ -262,6 +262,13 @@ export class RegionApis {
     return this.#connections.size > 0;
   }
 
+  /** See `Api.handOver`. */
+  async handOver(): Promise<void> {
+    await Promise.all(
+      this.#apis.values().map((api) => (api instanceof Promise ? undefined : api.handOver?.())),
+    );
+  }
+
   /** Moves the open connections to other APIs, or ends each between two requests. */
   release(): void {
     this.isReleasing = true;
@@ -348,6 +355,7 @@ export class RegionApis {
       addresses,
       peerLagsMs: this.#options.peerLagsMs,
       isRegionDown: this.#options.isRegionDown,
+      isReleasing: () => this.isReleasing,
       keys: () => this.#currentKeys(),
     };
   }

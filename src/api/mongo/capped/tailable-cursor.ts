@@ -13,6 +13,8 @@ import type { CursorSource } from '../session/cursor-source.ts';
 import { sourceOf } from '../session/cursors.ts';
 
 const WAIT_MS_MAX = 30_000;
+/** A cursor waits in steps of this length, so that a node that leaves can release its client. */
+const STEP_MS_MAX = 1_000;
 
 function isForward(order: MaybeValue): boolean {
   if (!isDoc(order) || order.size === 0) return true;
@@ -33,11 +35,13 @@ export async function openTail(query: Query): Promise<CursorSource> {
     throw new MongoError('InvalidOptions', 'A tailable cursor cannot have the read concern snapshot');
   if (operation.transaction !== undefined)
     throw new MongoError('OperationNotSupportedInTransaction', 'A transaction cannot use a tailable cursor');
+  const place = operation.bookmark?.placeIn(collection);
   if (collection === undefined) return sourceOf([]);
   if (collection.cap === undefined) throw refuse('tailable cursor requested on non capped collection');
   // Scan this region's own data, because the cursor then follows this region's change feed. Writes that the
   // region still lacks arrive through that feed.
   operation.readContext = { ...operation.readContext, servedBy: undefined };
+  if (place?.kind === 'tail') return new Tail(query, collection, new ChangeReader(place.etag), place);
   return new Tail(query, collection, await ChangeReader.fromNow(operation, collection));
 }
 
@@ -53,7 +57,12 @@ class Tail implements CursorSource {
   #skip: number;
   #limit: number;
 
-  constructor(query: Query, collection: Collection, inserts: ChangeReader) {
+  constructor(
+    query: Query,
+    collection: Collection,
+    inserts: ChangeReader,
+    left?: { skip: number; limit: number },
+  ) {
     const { operation, options, matcher } = query;
     const projection = operation.document('projection');
     this.#query = query;
@@ -61,9 +70,9 @@ class Tail implements CursorSource {
     this.#collection = collection;
     this.#inserts = inserts;
     this.#project = projection?.size ? compileProjection(projection, options.context, matcher) : (one) => one;
-    this.#scan = this.#earlierDocuments(inserts.clone());
-    this.#skip = operation.count('skip') ?? 0;
-    this.#limit = operation.count('limit') || Infinity;
+    this.#scan = left ? undefined : this.#earlierDocuments(inserts.clone());
+    this.#skip = left?.skip ?? operation.count('skip') ?? 0;
+    this.#limit = left?.limit ?? (operation.count('limit') || Infinity);
   }
 
   async next(waitMs: number): Promise<Doc[] | undefined> {
@@ -93,10 +102,16 @@ class Tail implements CursorSource {
       if (results.length > 0) return results;
     }
     while (this.#limit > 0) {
-      const changes = await this.#inserts.next(operation, this.#collection, leftMs());
+      const place = { kind: 'tail', etag: this.#inserts.etag, skip: this.#skip, limit: this.#limit } as const;
+      if (operation.bookmark?.stopsAt(this.#collection, place)) break;
+      const changes = await this.#inserts.next(operation, this.#collection, Math.min(leftMs(), STEP_MS_MAX));
       const inserted = changes.flatMap(({ isInsert, document }) => (isInsert && document ? [document] : []));
       const results = await this.#select(inserted);
-      if (results.length > 0 || (this.#inserts.isCaughtUp && leftMs() === 0)) return results;
+      if (
+        results.length > 0 ||
+        (this.#inserts.isCaughtUp && (leftMs() === 0 || operation.services.cursors.isMoving))
+      )
+        return results;
       // Waiting does not count toward `maxTimeMS`.
       if (this.#inserts.isCaughtUp) operation.restartTimeout();
       await operation.pause();

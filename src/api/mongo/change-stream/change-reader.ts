@@ -31,8 +31,12 @@ export class ChangeReader {
   isCaughtUp = false;
   #etag: string;
 
-  private constructor(etag: string) {
+  constructor(etag: string) {
     this.#etag = etag;
+  }
+
+  get etag(): string {
+    return this.#etag;
   }
 
   static async fromNow(operation: Operation, collection: Collection): Promise<ChangeReader> {

@@ -16,7 +16,7 @@ import { planOnView, viewOf } from '../views/view-reads.ts';
 import { storageStats } from './diagnostics.ts';
 import { explainCommand } from './explain.ts';
 import { currentOperations, latencyStats, queryExecStats, usagesOf } from './operations.ts';
-import { readCommand } from './reads.ts';
+import { allowMove, readCommand } from './reads.ts';
 import { localSessions } from './sessions.ts';
 
 async function aggregate(operation: Operation): Promise<Doc> {
@@ -34,6 +34,7 @@ async function aggregate(operation: Operation): Promise<Doc> {
     operation.services.catalog.find(operation.namespace);
   const writes = stages.at(-1)?.has('$out') || stages.at(-1)?.has('$merge');
   if (writes) madePatient(operation);
+  else allowMove(operation);
   const source = stages[0]?.has('$changeStream')
     ? await openChangeStream(operation, name, stages)
     : await resultsOf(operation, name !== undefined, stages);

@@ -17,6 +17,7 @@ import { distinctValues } from '../match/index.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { compileProjection } from '../projection/index.ts';
+import { Bookmark } from '../query/bookmark.ts';
 import { projectedFields } from '../query/covered-fields.ts';
 import { sliced } from '../query/light-batches.ts';
 import { ordered, projected } from '../query/ordering.ts';
@@ -43,6 +44,11 @@ export function findResults(query: Query): Batches {
       : undefined;
   const skip = operation.count('skip') ?? 0;
   const limit = operation.count('limit') || undefined;
+  const rest = query.continued();
+  if (rest !== undefined) {
+    const left = limit && limit - (query.bookmark?.start?.resultCount ?? 0);
+    return projected(sliced(rest, 0, left), operation, project);
+  }
   const input = ordered(query, operation.document('sort'), limit && skip + limit, {
     fields: projectedFields(projection),
     skip,
@@ -50,13 +56,21 @@ export function findResults(query: Query): Batches {
   return projected(sliced(input, skip, limit), operation, project);
 }
 
+/** Gives the command a bookmark, unless it reads a snapshot, which only this node can use. */
+export function allowMove(operation: Operation): void {
+  if (operation.services.nodes.depot !== undefined && !operation.snapshot && !operation.transaction)
+    operation.bookmark ??= new Bookmark();
+}
+
 async function find(operation: Operation): Promise<Doc> {
   const { cursors } = operation.refuse(UNSUPPORTED_OPTIONS).services;
+  allowMove(operation);
   const view = viewOf(operation);
   if (view !== undefined)
     return cursors.open(operation, operation.namespace.container, sourceOf(findInView(operation, view)));
   const query = queryOf(operation, 'filter', operation, !operation.flag('tailable'));
   const { namespace, body } = operation;
+  query.bookmark = operation.bookmark;
   operation.flag('allowDiskUse');
   // A hint for reading the oplog, which MongoDB itself has not needed since 4.4.
   operation.flag('oplogReplay');

@@ -16,7 +16,7 @@ import type { AccountState } from '../../../account/index.ts';
 import { murmur3x86Hash32 } from '../../../base/index.ts';
 import type { HybridTime, Origin } from '../../../causality/index.ts';
 import { waitUntil } from '../../../runtime/index.ts';
-import type { ApiContext, NodeOutcome } from '../../protocol/index.ts';
+import type { ApiContext, ApiDepot, NodeOutcome } from '../../protocol/index.ts';
 import type { Client } from '../client.ts';
 import type { ProfileChange } from '../profiler/profiler.ts';
 
@@ -45,6 +45,10 @@ export type NodeMessage =
   | { readonly kind: 'operations' | 'counts' | 'usages' }
   /** Answered with the node's address if it has the session's transaction of this number. */
   | { readonly kind: 'holds'; readonly session: string; readonly txnNumber: number }
+  /** Answered with the node's address if it has the cursor. */
+  | { readonly kind: 'holdsCursor'; readonly id: number }
+  /** See wire/monitors.ts. */
+  | { readonly kind: 'endMonitors'; readonly ages: Map<string | undefined, number> }
   | { readonly kind: 'profile'; readonly database: string; readonly change: ProfileChange }
   /** Answered with the node's entries of the database's `system.profile`. */
   | { readonly kind: 'profiled'; readonly database: string }
@@ -83,6 +87,11 @@ export class RegionNodes {
     return this.#context.nodes?.all() ?? NONE;
   }
 
+  /** Undefined outside a cluster. */
+  get depot(): ApiDepot | undefined {
+    return this.#context.nodes?.depot;
+  }
+
   get others(): string[] {
     return this.all.filter((address) => address !== this.self);
   }
@@ -114,7 +123,7 @@ export class RegionNodes {
     return BigInt((hashOf(this.self) % TAGS) * IDS_PER_TAG + number);
   }
 
-  /** The nodes that may have a cursor: two can have the same tag. */
+  /** The nodes that may have opened a cursor: two can have the same tag. */
   ofCursor(id: number): string[] {
     const { all, hashes } = this.#hashes();
     return all.filter((_, at) => (hashes[at] as number) % TAGS === Math.floor(id / IDS_PER_TAG));

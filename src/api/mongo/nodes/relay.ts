@@ -19,6 +19,7 @@ import { forgetUses, usesOf } from '../query/index-usage.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
 import { isStateChangeError } from '../wire/topology.ts';
 import { runInItsRegion } from './homes.ts';
+import { findMovedCursor } from './moved-cursors.ts';
 import type { NodeMessage } from './region-nodes.ts';
 import {
   answerOf,
@@ -39,12 +40,15 @@ interface NodeAnswer extends RunAnswer {
 /** Tools compare these counters between samples, so the same node must always answer. */
 const ON_FIRST_NODE = new Set(['getDiagnosticData', 'serverStatus', 'top']);
 const ON_ALL_NODES = new Set(['killOp', 'killSessions', 'killAllSessions']);
+/** A search can miss a cursor that moves meanwhile: into the depot, and from there to another node's. */
+const SEARCHES_MAX = 3;
 
 /** Never rejects: an error becomes the reply. */
 export function runCommand(request: Request): Promise<Reply> {
   const { services, client, command } = request;
   const { nodes } = services;
-  if (nodes.isAlone) return runInItsRegion(request);
+  const mayFindMoved = nodes.depot !== undefined && (command.has('getMore') || command.has('killCursors'));
+  if (nodes.isAlone && !mayFindMoved) return runInItsRegion(request);
   const name = firstName(command) ?? '';
   if (!needsSignIn(name) || name === 'getLastRequestStatistics' || !isSignedIn(services, client))
     return runInItsRegion(request);
@@ -137,34 +141,56 @@ async function runHereAndOn(request: Request, addresses: readonly string[]): Pro
   return reply;
 }
 
-function holdersOf({ services }: Request, id: MaybeValue): string[] {
-  return isNumeric(id) ? services.nodes.ofCursor(toNumber(id)) : [];
+function cursorIdOf(value: MaybeValue): number[] {
+  const id = isNumeric(value) ? toNumber(value) : Number.NaN;
+  return Number.isSafeInteger(id) ? [id] : [];
 }
 
+/** Tries the node that has opened the cursor, and then looks for one that has moved. */
 async function getMore(request: Request): Promise<Reply> {
+  const { services, command } = request;
+  const [id] = cursorIdOf(command.get('getMore'));
+  if (id === undefined) return runInItsRegion(request);
+  let holders = services.cursors.has(BigInt(id)) ? [services.nodes.self] : services.nodes.ofCursor(id);
   let notFound: Doc | undefined;
-  for (const address of holdersOf(request, request.command.get('getMore'))) {
-    const reply = await runOn(request, address);
-    if (reply instanceof Map && reply.get('code') === CODES.CursorNotFound) notFound = reply;
-    else if (reply !== undefined) return reply;
+  for (let searches = 0; ; searches++) {
+    for (const address of holders) {
+      const reply = await runOn(request, address);
+      if (reply instanceof Map && reply.get('code') === CODES.CursorNotFound) notFound ??= reply;
+      else if (reply !== undefined) return reply;
+    }
+    if (searches === SEARCHES_MAX) return notFound ?? runInItsRegion(request);
+    try {
+      holders = await findMovedCursor(services, id);
+    } catch (error) {
+      return errorReply(error, services, command);
+    }
   }
-  return notFound ?? runInItsRegion(request);
 }
 
 async function killCursors(request: Request): Promise<Doc> {
-  const { nodes } = request.services;
+  const { services } = request;
+  const { nodes } = services;
   const reply = decoded(await runInItsRegion(request));
-  const left = listOf(reply.get('cursorsNotFound'));
-  const holders = new Set(left.flatMap((id) => holdersOf(request, id)));
-  holders.delete(nodes.self);
-  if (holders.size === 0) return reply;
-  const answers = await nodes.ask<RunAnswer>(messageOf(request), [...holders]);
-  const killed = [reply, ...answers.map((answer) => decodeDocument(answer.reply))].flatMap((one) =>
-    listOf(one.get('cursorsKilled')),
-  );
-  const isKilled = new Set(killed);
-  const notFound = left.filter((id) => !isKilled.has(id));
-  return reply.set('cursorsKilled', killed).set('cursorsNotFound', notFound);
+  const killAt = async (holdersOf: (id: number) => string[] | Promise<string[]>): Promise<void> => {
+    const left = listOf(reply.get('cursorsNotFound'));
+    const holders = new Set<string>();
+    for (const id of left.flatMap(cursorIdOf))
+      for (const address of await holdersOf(id)) holders.add(address);
+    const own = holders.delete(nodes.self) ? [decoded(await runInItsRegion(request))] : [];
+    const answers = await nodes.ask<RunAnswer>(messageOf(request), [...holders]);
+    const killed = [reply, ...own, ...answers.map((answer) => decodeDocument(answer.reply))].flatMap((one) =>
+      listOf(one.get('cursorsKilled')),
+    );
+    const isKilled = new Set(killed);
+    const notFound = left.filter((id) => !isKilled.has(id));
+    reply.set('cursorsKilled', killed).set('cursorsNotFound', notFound);
+  };
+  if (reply.has('code')) return reply;
+  await killAt((id) => nodes.ofCursor(id).filter((address) => address !== nodes.self));
+  // A cursor that has failed on its way is gone, as its client wants.
+  await killAt((id) => findMovedCursor(services, id).catch(() => []));
+  return reply;
 }
 
 /** Answers another node of the region. */
@@ -189,6 +215,10 @@ export async function answerNode(services: Services, message: NodeMessage): Prom
       const isForwarded = services.forwardedTransactions.get(session)?.txnNumber === txnNumber;
       return isForwarded || services.sessions.holds(session, txnNumber) ? nodes.self : undefined;
     }
+    case 'holdsCursor':
+      return services.cursors.has(BigInt(message.id)) ? nodes.self : undefined;
+    case 'endMonitors':
+      return services.monitors.end(message.ages);
     case 'watermark':
       return services.watermarks.note(message);
     case 'floor':

@@ -39,7 +39,7 @@ export function payloadOf(command: Doc): Buffer {
 }
 
 /** The client with its rights, but never the key itself. */
-export function vouchedFor({ services, client }: Request): Client {
+export function vouchedFor({ services, client }: Pick<Request, 'services' | 'client'>): Client {
   const { id, host, peer, appName, key, userId, revision = services.engine.account.revision } = client;
   return {
     id,

@@ -1,6 +1,14 @@
 /** Aggregation pipelines over asynchronous batches. Read `run-pipeline.ts` first, then `optimizer.ts`. */
 export { fieldsNeeded } from './fields-needed.ts';
-export { edgeOfEach, expectedOf, limitOf, skipOf, takeLeading, windowInputOf } from './leading-stages.ts';
+export {
+  edgeOfEach,
+  expectedOf,
+  limitOf,
+  skipOf,
+  streamOf,
+  takeLeading,
+  windowInputOf,
+} from './leading-stages.ts';
 export { optimize } from './optimizer.ts';
 export type { Keyed } from './row-file.ts';
 export { checkPipeline, runPipeline, runPlanned } from './run-pipeline.ts';

@@ -33,6 +33,24 @@ export function expectedOf(stages: readonly Doc[], taken?: number): number | und
   return others.length === 0 ? taken : limitOf(others);
 }
 
+/**
+ * For stages that can go on in the middle of their input once they have given a result: those that then still
+ * have work, and the most results that they give in all. Undefined for other stages.
+ */
+export function streamOf(all: readonly Doc[]): { stages: Doc[]; limit: number } | undefined {
+  const stages: Doc[] = [];
+  let limit = Infinity;
+  for (const stage of all) {
+    const name = firstName(stage);
+    if (name === '$limit') limit = Math.min(limit, toNumber(stage.get(name)));
+    else if (name === '$skip') limit -= toNumber(stage.get(name));
+    else if (name === '$unionWith' || !(limit === Infinity ? STREAMING.includes(name) : isOneToOne(stage)))
+      return undefined;
+    else stages.push(stage);
+  }
+  return { stages, limit };
+}
+
 /** How many documents leading `$skip` and `$limit` stages take. */
 export function limitOf(stages: readonly Doc[]): number | undefined {
   let total = 0;

@@ -28,5 +28,10 @@ export function planAggregation(
     return { query, input, remaining: rest, isCount: false, results, encode: undefined };
   }
   checkPipeline(stages, context);
-  return planPipeline(operation, collection, stages, { context, hint: operation.value('hint'), isSent });
+  return planPipeline(operation, collection, stages, {
+    context,
+    hint: operation.value('hint'),
+    isSent,
+    bookmark: operation.bookmark,
+  });
 }

@@ -11,6 +11,7 @@ import { type Doc, MongoError } from '../bson/index.ts';
 import type { SortedView } from '../catalog/sorted-definition.ts';
 import type { Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import type { ScanPlace } from './bookmark.ts';
 import { conjunctionOf } from './conditions.ts';
 import { filterFields } from './covered-fields.ts';
 import type { IndexAccess } from './index-access.ts';
@@ -23,6 +24,7 @@ import { filterOfNear } from './search-bounds.ts';
 interface ScannedQuery extends QueryRecord {
   readonly operation: Operation;
   readonly matcher: Matcher;
+  stopsAt(place: ScanPlace): boolean;
   sortedPage(sorted: SortedRequest, itemCountMax: number, place?: PagePlace): Promise<ScanResult>;
 }
 
@@ -333,9 +335,13 @@ function nextPage(
  * Reads the pages of a request. Each document appears once, even if an update moves it further along the
  * index.
  */
-async function* pagesOf(query: ScannedQuery, paging: Paging, first?: ScanResult): AsyncIterable<IndexPage> {
+async function* pagesOf(
+  query: ScannedQuery,
+  paging: Paging,
+  first?: ScanResult,
+  seen = [new Set<number>()],
+): AsyncIterable<IndexPage> {
   const { request } = paging;
-  const seen = [new Set<number>()];
   let read = 0;
   for (let page = first ?? (await nextPage(query, paging, 0)); ;) {
     const { numbers = [], isRefused, traits = {} } = page.sorted ?? {};
@@ -352,17 +358,29 @@ async function* pagesOf(query: ScannedQuery, paging: Paging, first?: ScanResult)
       isSkipped: read < paging.skip,
       isAsPlanned,
     };
-    if (page.continuation === undefined) return;
+    const { continuation } = page;
+    if (continuation === undefined) return;
     const newest = seen[0] as Set<number>;
     for (const number of numbers) newest.add(number);
     if (newest.size > SET_SIZE_MAX) seen.unshift(new Set());
     read += page.count;
     await query.operation.pause();
     const skipped = request.skipped && (newest.size <= SKIPPED_MAX ? [...newest] : []);
-    page = await nextPage(query, { ...paging, request: { ...request, skipped } }, read, {
-      continuation: page.continuation,
-    });
+    const next = { ...request, skipped };
+    if (query.stopsAt({ kind: 'sorted', request: next, continuation, seen })) return;
+    page = await nextPage(query, { ...paging, request: next }, read, { continuation });
   }
+}
+
+/** The remaining pages of a scan that has stopped at another node. */
+export async function* pagesFrom(
+  query: ScannedQuery,
+  place: ScanPlace & { kind: 'sorted' },
+): AsyncIterable<IndexPage> {
+  if (query.stopsAt(place)) return;
+  const { request, continuation, seen } = place;
+  const paging = { request, sizes: pageSizes(undefined, false), skip: 0 };
+  yield* pagesOf(query, paging, await nextPage(query, paging, 0, { continuation }), seen);
 }
 
 /** All documents of an existing collection, the last inserted first. */

@@ -60,7 +60,7 @@ export function sortedByIndex(query: Query, scan: IndexScan, wanted: Sorting): B
   if (access.orderedFields === 0) return sortMatches(query, wanted, scan.pages);
   const input = isFinal ? query.resultsOf(scan) : query.documentsOf(scan.pages);
   const finish = (batches: Batches): Batches => {
-    if (isFinal) return batches;
+    if (isFinal) return query.streamed(batches);
     const order = compileSort(sort, query.options.context);
     const untied = hasTies ? sortRuns(query, batches, wanted, runKeyOf(scan, order)) : batches;
     if (access.unordered.length === 0) return untied;

@@ -45,9 +45,9 @@ export function ordered(query: Query, sort: Doc | undefined, limit?: number, use
   if (options?.has('clusteredIndex') && (natural !== undefined || isScanned))
     return ordered(query, doc({ _id: isDescending(natural) ? -1 : 1 }), limit, use);
   if (natural === undefined) return new LazyBatches(() => byPlan(query, wantedOf(undefined, limit, use)));
-  if (!isDescending(natural)) return query.byPaths(limit);
+  if (!isDescending(natural)) return query.streamed(query.byPaths(limit));
   if (query.collection && query.plan?.key === undefined)
-    return query.documentsOf(pagesBackwards(query, limit));
+    return query.streamed(query.documentsOf(pagesBackwards(query, limit)));
   return reversed(query, query.byPaths(), limit);
 }
 
@@ -71,9 +71,9 @@ function reversed(query: Query, input: Batches, limit?: number): Batches {
 async function byPlan(query: Query, wanted: Wanted): Promise<Batches> {
   const { limit } = wanted;
   const scan = await openIndexScan(query, wanted);
-  if (scan !== undefined) return query.resultsOf(scan);
+  if (scan !== undefined) return query.streamed(query.resultsOf(scan));
   const { hinted, within, key } = query.plan ?? {};
-  if (hinted === undefined || key !== undefined) return query.byPaths(limit);
+  if (hinted === undefined || key !== undefined) return query.streamed(query.byPaths(limit));
   // Wrap the rank in a Regex: unlike a string, it compares by its bytes under every collation.
   const rankOf = (document: Doc) =>
     new Regex(Buffer.from(firstEntryOf(document, hinted, within) ?? '', 'latin1').toString('hex'));

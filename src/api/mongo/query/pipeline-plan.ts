@@ -1,5 +1,5 @@
 /** Optimizes a pipeline over a collection, and gives its leading stages to a query. */
-import { type Doc, doc, isTruthy, keyOf, toNumber, valueAtPath } from '../bson/index.ts';
+import { type Doc, doc, isTruthy, keyOf, MongoError, toNumber, valueAtPath } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import { compileExpression } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
@@ -13,9 +13,11 @@ import {
   type PipelineContext,
   runPlanned,
   skipOf,
+  streamOf,
   takeLeading,
   windowInputOf,
 } from '../pipeline/index.ts';
+import type { Bookmark } from './bookmark.ts';
 import { groupedFields } from './covered-fields.ts';
 import { sliced } from './light-batches.ts';
 import { ordered } from './ordering.ts';
@@ -48,6 +50,8 @@ interface PlanOptions extends Pick<QueryOptions, 'hint'> {
   readonly isSent?: boolean;
   /** How many results the caller will probably take. */
   readonly expected?: number | undefined;
+  /** Only for the pipeline whose results a cursor returns. */
+  readonly bookmark?: Bookmark | undefined;
 }
 
 /** The stages must be valid. */
@@ -55,11 +59,16 @@ export function planPipeline(
   operation: Operation,
   collection: Collection | undefined,
   stages: readonly Doc[],
-  { context, hint, isSent, expected }: PlanOptions,
+  { context, hint, isSent, expected, bookmark }: PlanOptions,
 ): Aggregation {
   const optimized = optimize(stages);
-  const remaining = [...optimized];
-  const leading = takeLeading(remaining);
+  const all = [...optimized];
+  const leading = takeLeading(all);
+  const stream = bookmark && streamOf(all);
+  const start = bookmark?.start;
+  if (start !== undefined && stream === undefined)
+    throw new MongoError('QueryPlanKilled', 'The view of this cursor has changed');
+  const remaining = start && stream ? stream.stages : all;
   const geoNear = optimized[0]?.get('$geoNear') as Doc | undefined;
   const near = geoNear && hint === undefined ? nearFilterOf(geoNear, collection, context) : undefined;
   const filter = leading.filter ?? near ?? doc();
@@ -74,6 +83,7 @@ export function planPipeline(
     hint,
     ...(sent ?? { fields: fieldsNeeded(optimized) }),
   });
+  query.bookmark = stream && bookmark;
   const use = {
     skip: skipOf(remaining),
     edgeOfEach: edgeOfEach(remaining),
@@ -85,17 +95,19 @@ export function planPipeline(
   const sampled = valueAtPath(optimized[0], ['$sample', 'size']);
   const unsorted = (): Batches => {
     if (sampled !== undefined) return sampleOrAll(query, toNumber(sampled));
-    return grouped ? query.covered(grouped) : query.batches(use.expected);
+    return grouped ? query.covered(grouped) : query.streamed(query.batches(use.expected));
   };
-  const input = sliced(isOrdered ? ordered(query, sort, limit, use) : unsorted(), 0, limit);
+  const input =
+    query.continued() ?? sliced(isOrdered ? ordered(query, sort, limit, use) : unsorted(), 0, limit);
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   const own = near ? { ...context, isByDistance: true } : context;
+  const results = isCount ? counted(query) : runPlanned(sent ? plain.others : remaining, input, own);
   return {
     query,
     input,
     remaining,
     isCount,
-    results: isCount ? counted(query) : runPlanned(sent ? plain.others : remaining, input, own),
+    results: start && stream ? sliced(results, 0, stream.limit - start.resultCount) : results,
     encode: sent && itemEncoder(plain.projection, context),
   };
 }

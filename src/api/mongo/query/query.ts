@@ -4,7 +4,7 @@
  * against the MongoDB filter, decodes only the fields that are needed, and records the charge and the
  * statistics.
  */
-import { type JsonObject, LARGE_TEXT_BYTES } from '../../../base/index.ts';
+import { assert, type JsonObject, LARGE_TEXT_BYTES } from '../../../base/index.ts';
 import {
   type Guard,
   mapScanPage,
@@ -20,10 +20,18 @@ import type { Index } from '../catalog/index-definition.ts';
 import type { Fields } from '../fields.ts';
 import { compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
+import type { Bookmark, ScanPlace } from './bookmark.ts';
 import { scannerOf } from './bulk-searches.ts';
 import { columnsFor, filterFields } from './covered-fields.ts';
 import { firstEntryOf } from './hinted-range.ts';
-import { type IndexPage, type IndexScan, openIndexScan, type PagePlace, type Wanted } from './index-scan.ts';
+import {
+  type IndexPage,
+  type IndexScan,
+  openIndexScan,
+  type PagePlace,
+  pagesFrom,
+  type Wanted,
+} from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
 import { OneBatch } from './light-batches.ts';
 import { Plan, type QueryOptions } from './plan.ts';
@@ -46,7 +54,7 @@ const COLUMN_VALUE_BYTES = 32;
 
 type ScanOptions = Pick<
   ScanRequest,
-  'filter' | 'order' | 'countOnly' | 'columns' | 'nearest' | 'skipsLookAhead'
+  'filter' | 'order' | 'countOnly' | 'columns' | 'nearest' | 'skipsLookAhead' | 'continuation'
 >;
 
 /** Maps a matching document and its stored row to what the caller needs of it. */
@@ -73,6 +81,9 @@ export class Query {
   readonly stats = new QueryStats();
   /** Set if the query belongs to a write with a condition, and several regions could race for it. */
   guard: Guard | undefined;
+  /** Set if the caller can go on at another node from any document of the query. */
+  bookmark: Bookmark | undefined;
+  #isStreamed = false;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
     const { filter, context } = options;
@@ -99,6 +110,26 @@ export class Query {
   async *batches(expected?: number): AsyncIterable<Doc[]> {
     const scan = await openIndexScan(this, { limit: expected });
     yield* scan === undefined ? this.byPaths(expected) : this.documentsOf(scan.pages);
+  }
+
+  /** Declares that these batches are the query's results, and those of one scan in its order. */
+  streamed(batches: AsyncIterable<Doc[]>): AsyncIterable<Doc[]> {
+    this.#isStreamed = true;
+    return batches;
+  }
+
+  /** Whether the scan must end here, so that another node can go on with it. */
+  stopsAt(place: ScanPlace): boolean {
+    return this.#isStreamed && this.bookmark?.stopsAt(this.collection, place) === true;
+  }
+
+  /** The remaining results of a scan that has stopped at another node; undefined for a new query. */
+  continued(): AsyncIterable<Doc[]> | undefined {
+    const place = this.bookmark?.placeIn(this.collection);
+    if (place === undefined) return undefined;
+    assert(place.kind !== 'tail', 'a tailable cursor goes on by itself');
+    if (place.kind === 'sorted') return this.streamed(this.documentsOf(pagesFrom(this, place)));
+    return this.streamed(this.#match(this.#rows(PAGE_ITEMS_MAX, place.request)));
   }
 
   /** The keys of the matching documents. */
@@ -306,6 +337,7 @@ export class Query {
       ...operation.readContext,
       ...scan,
     };
+    if (scan.continuation !== undefined && this.stopsAt({ kind: 'paths', request })) return;
     const nextSize = (size = firstItems): number => (size > 0 ? Math.min(size * 4, PAGE_ITEMS_MAX) : size);
     const scanner = scannerOf(operation);
     let wanted: Filter | undefined;
@@ -315,7 +347,12 @@ export class Query {
       operation.work.examined += page.examinedCount;
       if (page.continuation !== undefined) operation.noteStep();
       yield page;
-      if (page.continuation === undefined) return;
+      const { continuation } = page;
+      if (
+        continuation === undefined ||
+        this.stopsAt({ kind: 'paths', request: { ...request, continuation } })
+      )
+        return;
       wanted ??= wantedMembers(this.options.filter, this.options.context.collation !== undefined);
       await operation.pause();
     }

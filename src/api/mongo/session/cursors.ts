@@ -18,13 +18,14 @@ export const IDLE_MS_MAX = 10 * 60_000;
 const PINNED_IDLE_MS_MAX = 30 * 60_000;
 const CURSORS_MAX = 10_000;
 
-interface Cursor {
+export interface Cursor {
   readonly operation: Operation;
   readonly userId: string | undefined;
+  readonly collection: string;
   readonly namespace: string;
   readonly source: CursorSource;
-  /** Undefined once the source has ended. */
-  pending: Doc[] | undefined;
+  /** Undefined once the source has ended. The results that came from another node are encoded. */
+  pending: (Doc | Buffer)[] | undefined;
   position: number;
   /** How many documents the batches so far have had. */
   sentCount: number;
@@ -55,28 +56,56 @@ export class Cursors implements CursorTable {
   /** `bytes` estimates a cursor's memory by what it has read for one batch. */
   readonly #open = new Map<bigint, { cursor: Cursor; bytes: number }>();
   #bytes = 0;
+  #move: ((id: bigint, cursor: Cursor) => void) | undefined;
 
   get size(): number {
     return this.#open.size;
+  }
+
+  get isMoving(): boolean {
+    return this.#move !== undefined;
+  }
+
+  has(id: bigint): boolean {
+    return this.#open.has(id);
+  }
+
+  /** From now on, gives each cursor that can leave this node to `move` whenever it is idle. */
+  moveAll(move: (id: bigint, cursor: Cursor) => void): void {
+    this.#move = move;
+    for (const id of this.#open.keys()) this.#moveIfDue(id);
+  }
+
+  #moveIfDue(id: bigint): void {
+    const cursor = this.#move && this.#open.get(id)?.cursor;
+    if (!cursor || cursor.isBusy || cursor.operation.transaction || cursor.source.resumeToken) return;
+    this.#forget(id);
+    this.#move?.(id, cursor);
   }
 
   /** Replies with the first batch, and keeps the cursor if more may follow. */
   async open(operation: Operation, collection: string, source: CursorSource): Promise<Doc> {
     const options = operation.nested('cursor')?.allow(['batchSize']) ?? operation;
     const namespace = nameOf({ database: operation.database, container: collection });
-    const usedMs = operation.startedMs;
+    const { moved, startedMs: usedMs } = operation;
     operation.isAwaiting = isTailing(source);
     const cursor: Cursor = {
       operation,
       userId: operation.client.userId,
+      collection,
       namespace,
       source,
-      pending: [],
+      pending: moved?.documents ?? [],
       position: 0,
-      sentCount: 0,
+      sentCount: moved?.sentCount ?? 0,
       usedMs,
       isBusy: false,
     };
+    if (moved !== undefined) {
+      operation.moved = undefined;
+      this.#keep(moved.id, cursor, bytesOf(moved.documents));
+      return cursorReply('firstBatch', [], moved.id, namespace);
+    }
     let id = 0n;
     try {
       const { batch, token } = await takeBatch(cursor, options.count('batchSize') ?? FIRST_BATCH_DEFAULT, 0);
@@ -87,7 +116,8 @@ export class Cursors implements CursorTable {
       }
       return cursorReply('firstBatch', batch, id, namespace, token);
     } finally {
-      if (!this.#open.has(id)) close(cursor);
+      if (this.#open.has(id)) this.#moveIfDue(id);
+      else close(cursor);
     }
   }
 
@@ -129,6 +159,7 @@ export class Cursors implements CursorTable {
     } finally {
       cursor.isBusy = false;
       request.charge += operation.charge;
+      this.#moveIfDue(id);
     }
   }
 
@@ -146,10 +177,7 @@ export class Cursors implements CursorTable {
   }
 
   expire(nowMs: number): void {
-    for (const [id, { cursor }] of this.#open) {
-      const isPinned = cursor.operation.value('noCursorTimeout') === true;
-      if (nowMs - cursor.usedMs > (isPinned ? PINNED_IDLE_MS_MAX : IDLE_MS_MAX)) this.kill(id);
-    }
+    for (const [id, { cursor }] of this.#open) if (nowMs - cursor.usedMs > idleMsMaxOf(cursor)) this.kill(id);
   }
 
   #keep(id: bigint, cursor: Cursor, readBytes: number): void {
@@ -165,7 +193,15 @@ export class Cursors implements CursorTable {
   }
 }
 
-function close({ pending, source, operation }: Cursor): void {
+export function idleMsMaxOf({ operation }: Cursor): number {
+  return operation.value('noCursorTimeout') === true ? PINNED_IDLE_MS_MAX : IDLE_MS_MAX;
+}
+
+export function bytesOf(documents: readonly Buffer[]): number {
+  return documents.reduce((sum, { length }) => sum + length, 0);
+}
+
+export function close({ pending, source, operation }: Cursor): void {
   if (pending !== undefined) source.close?.().catch(operation.services.onFault);
 }
 
@@ -174,7 +210,7 @@ function isTailing(source: CursorSource): boolean {
 }
 
 /** Reads ahead after a full batch, so that the last batch closes the cursor. A tailing source reads once. */
-async function takeBatch(
+export async function takeBatch(
   cursor: Cursor,
   size: number,
   waitMs: number,
@@ -194,8 +230,9 @@ async function takeBatch(
       continue;
     }
     if (batch.length >= size || bytes >= memoryCap('page')) break;
-    const encoding =
-      source.encode?.(document) ?? (isHeavy(document) ? encodeSteps : encodeDocument)(document);
+    const encoding = Buffer.isBuffer(document)
+      ? document
+      : (source.encode?.(document) ?? (isHeavy(document) ? encodeSteps : encodeDocument)(document));
     const encoded = Buffer.isBuffer(encoding)
       ? encoding
       : await cursor.operation.evaluator.budget.finish(encoding);
@@ -209,5 +246,8 @@ async function takeBatch(
   }
   const { pending = [], position } = cursor;
   const isMidPage = source.resumeToken !== undefined && position < pending.length;
-  return { batch, token: isMidPage ? pending[position - 1]?.get('_id') : source.resumeToken?.() };
+  return {
+    batch,
+    token: isMidPage ? (pending[position - 1] as Doc | undefined)?.get('_id') : source.resumeToken?.(),
+  };
 }

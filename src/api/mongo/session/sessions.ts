@@ -86,6 +86,10 @@ export class Sessions implements SessionTable {
     if (id.length <= ID_LENGTH_MAX) this.#moved.noteForwarded(services, id);
   }
 
+  get hasOpenTransaction(): boolean {
+    return this.#sessions.values().some(({ transaction }) => transaction?.isActive === true);
+  }
+
   /** Whether this node has seen the session reach this `txnNumber`. */
   knows(id: string, txnNumber: number): boolean {
     return (this.#sessions.get(id)?.txnNumber ?? -1) >= txnNumber;

@@ -33,6 +33,12 @@ export class WireConnection implements ConnectionHandler {
   readonly #services: Services;
   readonly #connection: Connection;
   readonly #client: Client;
+  readonly #openedMs: number;
+  /**
+   * Whether it came after the API's release, through a node that had not heard of that. A monitor that stayed
+   * would end with the API, and the driver would then fail the commands that wait for a connection.
+   */
+  readonly #isLate: boolean;
   readonly #unacknowledged = new UnacknowledgedWrites();
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
@@ -43,7 +49,6 @@ export class WireConnection implements ConnectionHandler {
   #isShuttingDown = false;
   #isRetired = false;
   #hasSignedIn = false;
-  #isMonitor = false;
   #isReleased = false;
   /** Whether the last command was a retryable write, or part of a transaction. */
   #wasRetryable = false;
@@ -57,6 +62,8 @@ export class WireConnection implements ConnectionHandler {
   constructor(services: Services, connection: Connection) {
     this.#services = services;
     this.#connection = connection;
+    this.#isLate = services.isReleasing?.() === true;
+    this.#openedMs = services.runtime.monotonicMs();
     const { host, peer } = connection;
     this.#client = { id: ++services.connections.totalCreated, host, peer };
     if (services.trustsLoopback && isLoopback(peer.replace(/:\d+$/, '')))
@@ -68,7 +75,8 @@ export class WireConnection implements ConnectionHandler {
     this.#services.activity.network.bytesIn += data.length;
     this.#chunks.push(data);
     this.#bufferedBytes += data.length;
-    if (!this.#isBusy) void this.#serve();
+    if (this.#isLate) this.#connection.close();
+    else if (!this.#isBusy) void this.#serve();
     else if (this.#bufferedBytes > BACKLOG_BYTES_MAX && !this.#isPaused) {
       this.#isPaused = true;
       this.#connection.pause();
@@ -100,18 +108,23 @@ export class WireConnection implements ConnectionHandler {
   }
 
   /**
-   * From now on a retryable write or a new transaction gets the error that moves its driver. Other commands
-   * still run, because no driver would repeat them all. A driver also replaces its connections when it loses
-   * that of its monitor. If that came last, it could fail a write's only retry.
+   * Asks the driver to give up this connection: see monitors.ts. If it still uses the connection afterwards,
+   * a retryable write or a new transaction gets an error that moves it. The opposite order could fail a
+   * write's only retry. Other commands still run, because no driver would repeat them all.
    */
   release(): void {
-    this.#isReleased = true;
-    if (this.#isMonitor) this.#connection.close();
+    const { monitors } = this.#services;
+    if (monitors.open.has(this.#client)) this.#connection.close();
+    else
+      void monitors.dismiss(this.#client, this.#openedMs).then(() => {
+        this.#isReleased = true;
+      });
   }
 
   /** After a retryable write the next is likely, and a close must not meet it: see `onShutdown`. */
   isIdle(): boolean {
-    return this.#hasSignedIn && !this.#isBusy && this.#bufferedBytes === 0 && !this.#wasRetryable;
+    const isUnused = this.#hasSignedIn && !this.#isBusy && this.#bufferedBytes === 0;
+    return this.#isReleased && isUnused && !this.#wasRetryable;
   }
 
   isBusy(): boolean {
@@ -130,6 +143,7 @@ export class WireConnection implements ConnectionHandler {
   onClose(): void {
     this.#services.connections.current--;
     this.#client.isClosed = true;
+    this.#services.monitors.open.delete(this.#client);
     this.#services.topology.release(this.#client.id);
   }
 
@@ -164,7 +178,11 @@ export class WireConnection implements ConnectionHandler {
   async #streamHello(frame: Frame, first: Doc): Promise<Doc> {
     const command = first.has('topologyVersion') ? readCommand(frame) : undefined;
     let reply = first;
-    this.#isMonitor ||= command?.has('topologyVersion') === true;
+    if (command?.has('topologyVersion') && !this.#client.isClosed)
+      this.#services.monitors.open.set(this.#client, {
+        openedMs: this.#openedMs,
+        close: () => this.#connection.close(),
+      });
     while (command?.get('topologyVersion')) {
       const version = reply.get('topologyVersion');
       // This also waits while the region is paused, so that the monitor notices the silence.
