@@ -19,7 +19,7 @@ import {
   type Value,
 } from '../bson/index.ts';
 import { compileFilter, isOperatorDoc, storedFilterOf } from '../match/index.ts';
-import { allOf, anyOf, type Operator, operatorsOf, scalarOf } from '../query/lowering.ts';
+import { allOf, anyOf, type Operator, operatorsOf, scalarOf } from '../query/planning/lowering.ts';
 import { type FieldPaths, fieldPaths } from './field-paths.ts';
 import { cannotCreateIndex } from './index-definition.ts';
 

@@ -8,8 +8,8 @@
 import { KEY_TAGS, pointOf, type SortedIndex, sortedIndex } from '../../../index/index.ts';
 import type { KeyCondition, SortedIndexDefinition } from '../../../resource/index.ts';
 import { type Collation, type Doc, itemPath, parseCollation, toNumber } from '../bson/index.ts';
-import { keysOfCondition } from '../query/key-bounds.ts';
-import { operatorsOf } from '../query/lowering.ts';
+import { keysOfCondition } from '../query/planning/key-bounds.ts';
+import { operatorsOf } from '../query/planning/lowering.ts';
 import type { Collection, Schema } from './collection.ts';
 import { cannotCreateIndex, type Index } from './index-definition.ts';
 import { isBranching, matcherConditionOf } from './partial-filter.ts';

@@ -12,7 +12,7 @@ import {
 } from '../bson/index.ts';
 import { containerIdOf } from '../catalog/namespace.ts';
 import type { Operation } from '../operation.ts';
-import { operatorsOf, scalarOf } from '../query/lowering.ts';
+import { operatorsOf, scalarOf } from '../query/planning/lowering.ts';
 
 const listOf = (value: MaybeValue): Value[] => (Array.isArray(value) ? value : []);
 

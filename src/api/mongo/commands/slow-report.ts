@@ -15,7 +15,7 @@ import { isSorted } from '../catalog/sorted-definition.ts';
 import { toMongoError } from '../error-reply.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
-import { conjunctsOf, lowerField } from '../query/lowering.ts';
+import { conjunctsOf, lowerField } from '../query/planning/lowering.ts';
 import { isCollectionScan, type QueryRecord } from '../query/read-work.ts';
 import { commandShape, shellName } from './command-shape.ts';
 import { keysOf } from './command-subject.ts';

@@ -4,7 +4,7 @@
  */
 import type { Filter } from '../../../resource/index.ts';
 import type { FieldPaths } from '../catalog/field-paths.ts';
-import { allOf, anyOf } from './lowering.ts';
+import { allOf, anyOf } from './planning/lowering.ts';
 import type { Query } from './query.ts';
 
 /**

@@ -12,13 +12,13 @@ import type { SortedView } from '../catalog/sorted-definition.ts';
 import type { Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { ScanPlace } from './bookmark.ts';
-import { conjunctionOf } from './conditions.ts';
 import { filterFields } from './covered-fields.ts';
-import type { IndexAccess } from './index-access.ts';
-import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './index-choice.ts';
 import { noteUse } from './index-usage.ts';
+import { conjunctionOf } from './planning/conditions.ts';
+import type { IndexAccess } from './planning/index-access.ts';
+import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './planning/index-choice.ts';
+import { filterOfNear } from './planning/search-bounds.ts';
 import type { QueryRecord } from './read-work.ts';
-import { filterOfNear } from './search-bounds.ts';
 
 /** What a scan needs of its `Query`. */
 interface ScannedQuery extends QueryRecord {

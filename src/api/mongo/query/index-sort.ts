@@ -4,8 +4,8 @@ import { Binary, type Doc, doc, isDoc } from '../bson/index.ts';
 import { compileSort, type SortOrder } from '../match/index.ts';
 import { type Batches, runPlanned } from '../pipeline/index.ts';
 import { type IndexPage, type IndexScan, openIndexScan, type Wanted } from './index-scan.ts';
-import { sortKeyOf } from './key-bounds.ts';
 import { LazyBatches } from './light-batches.ts';
+import { sortKeyOf } from './planning/key-bounds.ts';
 import type { Query } from './query.ts';
 import { stageContext } from './stage-context.ts';
 

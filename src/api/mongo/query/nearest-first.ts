@@ -7,8 +7,8 @@ import { keyOf, type Value } from '../bson/index.ts';
 import type { Nearness } from '../match/index.ts';
 import { type Batches, type Keyed, Sorter, Spool } from '../pipeline/index.ts';
 import { openIndexScan } from './index-scan.ts';
+import { filterOfKeys, keysOfRegion, nearSearchOf } from './planning/search-bounds.ts';
 import type { Query } from './query.ts';
-import { filterOfKeys, keysOfRegion, nearSearchOf } from './search-bounds.ts';
 import { stageContext } from './stage-context.ts';
 
 /** The radius of the first ring as a share of the widest: 100 m on the Earth. */

@@ -16,12 +16,12 @@ import { compileSort } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import type { Reshape } from '../projection/index.ts';
-import { firstEntryOf } from './hinted-range.ts';
 import { hasBsonOrder } from './index-order.ts';
 import { openIndexScan, pagesBackwards, type Wanted } from './index-scan.ts';
 import { type Sorting, sortedByIndex, sortInMemory, sortMatches, sortRuns } from './index-sort.ts';
 import { LazyBatches } from './light-batches.ts';
 import { nearestFirst } from './nearest-first.ts';
+import { firstEntryOf } from './planning/hinted-range.ts';
 import type { Query } from './query.ts';
 
 /** What the caller does not read of the results. */

@@ -21,7 +21,7 @@ import type { Bookmark } from './bookmark.ts';
 import { groupedFields } from './covered-fields.ts';
 import { sliced } from './light-batches.ts';
 import { ordered } from './ordering.ts';
-import type { QueryOptions } from './plan.ts';
+import type { QueryOptions } from './planning/plan.ts';
 import { Query } from './query.ts';
 import { sampleOrAll } from './sampling.ts';
 import { itemEncoder, type ResultEncoder, sentOptions, splitProjection } from './sent-items.ts';

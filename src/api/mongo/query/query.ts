@@ -23,7 +23,6 @@ import type { Operation } from '../operation.ts';
 import type { Bookmark, ScanPlace } from './bookmark.ts';
 import { scannerOf } from './bulk-searches.ts';
 import { columnsFor, filterFields } from './covered-fields.ts';
-import { firstEntryOf } from './hinted-range.ts';
 import {
   type IndexPage,
   type IndexScan,
@@ -34,7 +33,8 @@ import {
 } from './index-scan.ts';
 import { noteUse } from './index-usage.ts';
 import { OneBatch } from './light-batches.ts';
-import { Plan, type QueryOptions } from './plan.ts';
+import { firstEntryOf } from './planning/hinted-range.ts';
+import { Plan, type QueryOptions } from './planning/plan.ts';
 import { QueryStats } from './read-work.ts';
 import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
 import { sentOptions, withItem } from './sent-items.ts';

@@ -1,8 +1,8 @@
 /** What a command and its queries have read, for `explain`, the profiler and the report of a slow command. */
 import type { Collection } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
-import type { IndexAccess } from './index-access.ts';
-import type { Plan, QueryOptions } from './plan.ts';
+import type { IndexAccess } from './planning/index-access.ts';
+import type { Plan, QueryOptions } from './planning/plan.ts';
 
 /** What the engine did for one query. */
 export class QueryStats {

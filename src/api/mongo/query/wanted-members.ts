@@ -1,8 +1,8 @@
 /** The members that the stored item of every match has, for the engine's sieve: see `ScanRequest.wanted`. */
 import type { Filter } from '../../../resource/index.ts';
 import { DateTime, type Doc, isDoc, isIndex, type Value } from '../bson/index.ts';
-import { conjunctionOf } from './conditions.ts';
-import { allOf, lowerField } from './lowering.ts';
+import { conjunctionOf } from './planning/conditions.ts';
+import { allOf, lowerField } from './planning/lowering.ts';
 
 /** The conditions that are looked at, and the values of one. */
 const CONDITIONS_MAX = 16;

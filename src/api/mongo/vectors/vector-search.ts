@@ -12,7 +12,7 @@ import type { Operation } from '../operation.ts';
 import type { Batches } from '../pipeline/index.ts';
 import { filterFields } from '../query/covered-fields.ts';
 import { noteUse } from '../query/index-usage.ts';
-import { allOf, anyOf, conjunctsOf, lowerField } from '../query/lowering.ts';
+import { allOf, anyOf, conjunctsOf, lowerField } from '../query/planning/lowering.ts';
 import { Query } from '../query/query.ts';
 import { storedPathsOf, topFieldsOf } from '../query/row-matcher.ts';
 import { type SearchStage, searchStageOf } from './search-stage.ts';

@@ -1,7 +1,7 @@
 /** Decides whether a partial index has every document that a query can match. */
-import { complementOf, intersectionOf, type KeyIntervals, unionOf } from '../../../index/index.ts';
-import { type Doc, isIdentical, isTruthy, Regex, typeNamed, type Value } from '../bson/index.ts';
-import { isBranching } from '../catalog/partial-filter.ts';
+import { complementOf, intersectionOf, type KeyIntervals, unionOf } from '../../../../index/index.ts';
+import { type Doc, isIdentical, isTruthy, Regex, typeNamed, type Value } from '../../bson/index.ts';
+import { isBranching } from '../../catalog/partial-filter.ts';
 import type { Condition } from './conditions.ts';
 import { hasString, type KeyOperator, type KeyTarget, keysOfCondition, NULL_KEYS } from './key-bounds.ts';
 import { operatorsOf } from './lowering.ts';

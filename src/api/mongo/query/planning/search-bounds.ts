@@ -1,8 +1,15 @@
 /** Translates `$text` and the geospatial operators into conditions on the derived keys of their indexes. */
-import { KEY_TAGS, type KeyIntervals, pointOf, SortKeyEncoder, unionOf } from '../../../index/index.ts';
-import { type Doc, doc, isDoc, type Value } from '../bson/index.ts';
-import type { SearchView } from '../catalog/search-definition.ts';
-import { type Ball, coverOf, type Nearness, regionOf, SHAPE_MARK, searchedTermsOf } from '../match/index.ts';
+import { KEY_TAGS, type KeyIntervals, pointOf, SortKeyEncoder, unionOf } from '../../../../index/index.ts';
+import { type Doc, doc, isDoc, type Value } from '../../bson/index.ts';
+import type { SearchView } from '../../catalog/search-definition.ts';
+import {
+  type Ball,
+  coverOf,
+  type Nearness,
+  regionOf,
+  SHAPE_MARK,
+  searchedTermsOf,
+} from '../../match/index.ts';
 import { conjunctionOf } from './conditions.ts';
 import { bracketOf, WITHIN_KEYS } from './key-bounds.ts';
 

@@ -6,8 +6,8 @@
  * it holds arrays or truncated keys; they limit what a plan may assume. Irregular entries, whose keys do not
  * sort as their values do, need a branch of their own.
  */
-import type { Steps } from '../../../base/index.ts';
-import type { IndexTraits, SortedBranch } from '../../../engine/index.ts';
+import type { Steps } from '../../../../base/index.ts';
+import type { IndexTraits, SortedBranch } from '../../../../engine/index.ts';
 import {
   ALL_KEYS,
   IRREGULAR,
@@ -16,11 +16,11 @@ import {
   KEY_TAGS,
   type KeyIntervals,
   TRAITS,
-} from '../../../index/index.ts';
-import type { KeyInterval } from '../../../resource/index.ts';
-import { type Doc, isNumeric, isTruthy, Regex, toNumber } from '../bson/index.ts';
-import type { SortedView } from '../catalog/sorted-definition.ts';
-import { portableRegex } from '../expression/index.ts';
+} from '../../../../index/index.ts';
+import type { KeyInterval } from '../../../../resource/index.ts';
+import { type Doc, isNumeric, isTruthy, Regex, toNumber } from '../../bson/index.ts';
+import type { SortedView } from '../../catalog/sorted-definition.ts';
+import { portableRegex } from '../../expression/index.ts';
 import type { Condition, Conjunction } from './conditions.ts';
 import { implies } from './implication.ts';
 import {

@@ -2,8 +2,8 @@
  * Lowers a MongoDB filter to an engine filter that matches a superset of its documents. Bounds are always
  * inclusive, because items hold rounded numbers. The caller applies the original filter to the results.
  */
-import { plainScalar } from '../../../base/index.ts';
-import type { Bound, Filter, FilterPath, FilterValue } from '../../../resource/index.ts';
+import { plainScalar } from '../../../../base/index.ts';
+import type { Bound, Filter, FilterPath, FilterValue } from '../../../../resource/index.ts';
 import {
   Binary,
   type Doc,
@@ -14,9 +14,9 @@ import {
   Regex,
   typeName,
   type Value,
-} from '../bson/index.ts';
-import type { FieldPaths } from '../catalog/field-paths.ts';
-import { portableRegex } from '../expression/index.ts';
+} from '../../bson/index.ts';
+import type { FieldPaths } from '../../catalog/field-paths.ts';
+import { portableRegex } from '../../expression/index.ts';
 
 export type Operator = readonly [name: string, operand: Value];
 

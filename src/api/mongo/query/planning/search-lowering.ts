@@ -2,12 +2,12 @@
  * Lowers `$text` and the geospatial operators to the engine's full-text and spatial indexes. These serve
  * until the sorted index of catalog/search-definition.ts is built, as after an upgrade.
  */
-import { isJsonObject, type Json } from '../../../base/index.ts';
-import type { Filter } from '../../../resource/index.ts';
-import { isDoc, isNumeric, jsonOf, toNumber } from '../bson/index.ts';
-import { type FieldPaths, fieldPaths, languagePaths } from '../catalog/field-paths.ts';
-import type { Index } from '../catalog/index-definition.ts';
-import { indexedFormsOf, isIndexedText } from '../match/index.ts';
+import { isJsonObject, type Json } from '../../../../base/index.ts';
+import type { Filter } from '../../../../resource/index.ts';
+import { isDoc, isNumeric, jsonOf, toNumber } from '../../bson/index.ts';
+import { type FieldPaths, fieldPaths, languagePaths } from '../../catalog/field-paths.ts';
+import type { Index } from '../../catalog/index-definition.ts';
+import { indexedFormsOf, isIndexedText } from '../../match/index.ts';
 import { anyOf, type Operator } from './lowering.ts';
 
 const EARTH_METERS = 6_378_100;

@@ -2,10 +2,10 @@
  * Applies an index hint, `min` and `max` by computing each document's index entries, without reading the
  * index.
  */
-import { SECTIONS, SortKeyEncoder } from '../../../index/index.ts';
-import type { KeyInterval } from '../../../resource/index.ts';
-import { type Doc, MongoError, toItem } from '../bson/index.ts';
-import type { SortedView } from '../catalog/sorted-definition.ts';
+import { SECTIONS, SortKeyEncoder } from '../../../../index/index.ts';
+import type { KeyInterval } from '../../../../resource/index.ts';
+import { type Doc, MongoError, toItem } from '../../bson/index.ts';
+import type { SortedView } from '../../catalog/sorted-definition.ts';
 import { sortKeyOf } from './key-bounds.ts';
 
 export interface KeyLimits {

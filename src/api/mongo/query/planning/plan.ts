@@ -1,5 +1,5 @@
 /** Chooses how to find the documents of a filter: by key, through indexes, or by a full scan. */
-import type { Filter, KeyInterval, PartitionKey } from '../../../resource/index.ts';
+import type { Filter, KeyInterval, PartitionKey } from '../../../../resource/index.ts';
 import {
   type Doc,
   firstName,
@@ -9,13 +9,13 @@ import {
   MongoError,
   Regex,
   type Value,
-} from '../bson/index.ts';
-import type { Collection, DocumentKey } from '../catalog/collection.ts';
-import { type FieldPaths, fieldPaths } from '../catalog/field-paths.ts';
-import { covers, findIndex, ID_INDEX, type Index } from '../catalog/index-definition.ts';
-import { type SearchView, searchViewsOf } from '../catalog/search-definition.ts';
-import { type SortedView, sortedViewsOf } from '../catalog/sorted-definition.ts';
-import type { Context } from '../expression/index.ts';
+} from '../../bson/index.ts';
+import type { Collection, DocumentKey } from '../../catalog/collection.ts';
+import { type FieldPaths, fieldPaths } from '../../catalog/field-paths.ts';
+import { covers, findIndex, ID_INDEX, type Index } from '../../catalog/index-definition.ts';
+import { type SearchView, searchViewsOf } from '../../catalog/search-definition.ts';
+import { type SortedView, sortedViewsOf } from '../../catalog/sorted-definition.ts';
+import type { Context } from '../../expression/index.ts';
 import { conjunctionOf, withImplied } from './conditions.ts';
 import { type KeyLimits, rangeOfLimits } from './hinted-range.ts';
 import type { AccessRequest } from './index-access.ts';

@@ -1,6 +1,6 @@
 /** Takes a filter apart into the conditions that an index can narrow down. */
 
-import { WORK_PER_UNIT } from '../../../base/index.ts';
+import { WORK_PER_UNIT } from '../../../../base/index.ts';
 import {
   type Doc,
   doc,
@@ -11,9 +11,9 @@ import {
   Regex,
   UNDEFINED,
   type Value,
-} from '../bson/index.ts';
-import { type Context, compileExpression, Deferred } from '../expression/index.ts';
-import { isValueCondition } from '../match/index.ts';
+} from '../../bson/index.ts';
+import { type Context, compileExpression, Deferred } from '../../expression/index.ts';
+import { isValueCondition } from '../../match/index.ts';
 import type { KeyOperator } from './key-bounds.ts';
 import { operatorsOf } from './lowering.ts';
 

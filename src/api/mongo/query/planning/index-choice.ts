@@ -1,7 +1,7 @@
 /** Lists the plans over sorted indexes that can answer a query, and ranks them. */
-import type { Steps } from '../../../base/index.ts';
-import type { IndexTraits } from '../../../engine/index.ts';
-import type { SortedView } from '../catalog/sorted-definition.ts';
+import type { Steps } from '../../../../base/index.ts';
+import type { IndexTraits } from '../../../../engine/index.ts';
+import type { SortedView } from '../../catalog/sorted-definition.ts';
 import { conjunctionOf } from './conditions.ts';
 import { type AccessRequest, accessOf, type IndexAccess, unionOfAccesses } from './index-access.ts';
 

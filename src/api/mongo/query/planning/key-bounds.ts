@@ -2,7 +2,7 @@
  * Translates one operator of a filter into intervals of sort keys, which bound the scan of a sorted index.
  * Every document that satisfies the condition has at least one key in the intervals.
  */
-import { mapSteps, type Steps, sortSteps } from '../../../base/index.ts';
+import { mapSteps, type Steps, sortSteps } from '../../../../base/index.ts';
 import {
   complementOf,
   intersectionOf,
@@ -14,8 +14,8 @@ import {
   TRAITS,
   textAfter,
   unionOf,
-} from '../../../index/index.ts';
-import type { KeyInterval } from '../../../resource/index.ts';
+} from '../../../../index/index.ts';
+import type { KeyInterval } from '../../../../resource/index.ts';
 import {
   annotationOf,
   isDoc,
@@ -27,7 +27,7 @@ import {
   typeName,
   typeNamed,
   type Value,
-} from '../bson/index.ts';
+} from '../../bson/index.ts';
 import { literalPrefix, operatorsOf } from './lowering.ts';
 
 export interface KeyBounds {
