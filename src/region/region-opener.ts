@@ -201,6 +201,7 @@ export class RegionOpener {
       forwarder,
       apiAddressOf,
       isRegionDown: this.#options.isRegionDown,
+      silencesMs: () => region.silences(),
       peerLagsMs: this.#options.peerLagsMs ?? (async () => [region.peerLagsMs()]),
       nodes: this.#options.apiNodes,
       shard: this.#options.directory.state.shard,

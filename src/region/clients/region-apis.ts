@@ -58,6 +58,7 @@ export interface RegionApisOptions
     | 'nodes'
     | 'forwarder'
     | 'isRegionDown'
+    | 'silencesMs'
     | 'peerLagsMs'
     | 'shard'
   > {
@@ -356,6 +357,7 @@ export class RegionApis {
       peerLagsMs: this.#options.peerLagsMs,
       isRegionDown: this.#options.isRegionDown,
       isReleasing: () => this.isReleasing,
+      silencesMs: this.#options.silencesMs,
       keys: () => this.#currentKeys(),
     };
   }

@@ -16,6 +16,10 @@ import type { Operation } from '../operation.ts';
 
 export const WAIT_MS = 10_000;
 const POLL_MS = 50;
+/** After this silence a region counts as dead: its leases have ended, and balancers have moved its clients. */
+const SILENCE_MS = 2_000;
+/** Even a silent region gets this long, because a third region may still reach it. */
+const DETOUR_MS = 500;
 
 export interface Search {
   readonly collections: readonly Collection[];
@@ -25,6 +29,8 @@ export interface Search {
   readonly isPersistent: boolean;
   /** How long a region has to answer, if less than `WAIT_MS`. */
   readonly waitMs?: number;
+  /** Whether to stop waiting for a region whose replication has fallen silent. A slow one keeps its time. */
+  readonly skipsSilent?: boolean;
 }
 
 /**
@@ -33,14 +39,15 @@ export interface Search {
  */
 export async function endEarlierAttempts(
   operation: Operation,
-  { collections, regions, isPersistent, waitMs = WAIT_MS }: Search,
+  { collections, regions, isPersistent, skipsSilent, waitMs = WAIT_MS }: Search,
 ): Promise<Search['regions']> {
   const { runtime } = operation.services;
   const endMs = runtime.monotonicMs() + Math.min(WAIT_MS, waitMs, operation.remainingMs);
   const endIn = async (servedBy: string | undefined, collection: Collection): Promise<boolean> => {
     for (;;) {
       const forwardTimeoutMs = Math.max(POLL_MS, endMs - runtime.monotonicMs());
-      const answer = await ask(operation, collection, { fence: 'set', servedBy, forwardTimeoutMs });
+      const asking = ask(operation, collection, { fence: 'set', servedBy, forwardTimeoutMs });
+      const answer = await (skipsSilent && servedBy ? unlessSilent(operation, servedBy, asking) : asking);
       if (answer?.rows.length) await awaitWrites(operation, collection, answer.sessionToken);
       if (answer !== undefined) return true;
       if (!isPersistent || runtime.monotonicMs() >= endMs) return false;
@@ -51,6 +58,23 @@ export async function endEarlierAttempts(
     regions.map((region) => Promise.all(collections.map((collection) => endIn(region, collection)))),
   );
   return regions.filter((_, at) => answers[at]?.includes(false));
+}
+
+/** Undefined once the region is silent. The question stays on its way, and still fences a region that wakes. */
+function unlessSilent<Answer>(
+  { services }: Operation,
+  region: string,
+  asking: Promise<Answer>,
+): Promise<Answer | undefined> {
+  const { runtime, silencesMs } = services;
+  return new Promise((resolve, reject) => {
+    const check = (): void => {
+      if ((silencesMs?.()?.[region] ?? 0) >= SILENCE_MS) resolve(undefined);
+      else cancel = runtime.after(POLL_MS, check);
+    };
+    let cancel = runtime.after(DETOUR_MS, check);
+    void asking.then(resolve, reject).then(() => cancel());
+  });
 }
 
 /**

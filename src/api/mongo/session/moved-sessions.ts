@@ -82,6 +82,7 @@ export class MovedSessions {
       collections: [collection],
       regions,
       isPersistent: false,
+      skipsSilent: true,
     });
     for (const region of silent) this.#silent.add(region);
   }

@@ -263,6 +263,28 @@ describe('with several write regions and a slow link', () => {
     expect(await all()).toEqual([{ _id: 1, n: 2 }]);
   });
 
+  test('a retry does not wait for a region that has fallen silent, and counts once', async () => {
+    const { run } = await openSlow();
+    const { regions } = deployment;
+    const second = await connect('B');
+    const increment = (id) => ({
+      ...update({ q: { _id: 1 }, u: INC, upsert: true }),
+      lsid: { id },
+      txnNumber: 2,
+    });
+    await second.run(increment('opens the channel to A'));
+    await regions.run(2_000);
+    regions.isolate('A');
+    await run(increment('moves'));
+    await regions.run(2_500);
+    const startMs = deployment.endpoint('B').nowMs();
+    await second.run(increment('moves'));
+    expect(deployment.endpoint('B').nowMs() - startMs).toBeLessThan(2_000);
+    regions.heal();
+    await regions.run(20_000);
+    expect(await second.all()).toEqual([{ _id: 1, n: 2 }]);
+  });
+
   test('first attempts ask no other region, except once for a session that has been elsewhere', async () => {
     const { run } = await openSlow();
     const waits = async (id, txnNumber) => {
