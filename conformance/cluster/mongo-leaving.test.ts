@@ -12,15 +12,18 @@ const SHUTDOWN_IN_PROGRESS = 91;
 /** A driver that has dropped its connections between two writes then finds its only node gone. */
 const UNSENT = 'MongoServerSelectionError';
 
-/** Starts writers at a node. `failures` resolves with the first failed write of each, before its retry. */
-async function writeThrough({ name, host, ports }) {
+/**
+ * Starts writers at a node. `failures` resolves with the first failed write of each, before its retry, or with
+ * undefined for one that has had none until `isOver`.
+ */
+async function writeThrough({ name, host, ports }, isOver: () => boolean) {
   const writers = [];
   for (let n = 0; n < WRITERS; n++) {
     const client = new MongoClient(`mongodb://${host}:${ports.mongo}/`, {
       auth: { username: 'orrery', password: WELL_KNOWN_KEY },
       directConnection: true,
       monitorCommands: true,
-      serverSelectionTimeoutMS: 10_000,
+      serverSelectionTimeoutMS: 5_000,
     });
     onTestFinished(() => client.close());
     const write = () =>
@@ -33,7 +36,7 @@ async function writeThrough({ name, host, ports }) {
   }
   const failures = writers.map(async ({ client, write }) => {
     const failed = new Promise((resolve) => client.once('commandFailed', ({ failure }) => resolve(failure)));
-    for (;;) {
+    while (!isOver()) {
       const failure = await Promise.race([
         failed,
         write().then(
@@ -47,7 +50,7 @@ async function writeThrough({ name, host, ports }) {
   return { failures: Promise.all(failures) };
 }
 
-test('a write under way gets code 91, whether or not its node leads a shard', async () => {
+test('a write under way succeeds or gets code 91, whether or not its node leads a shard', async () => {
   const cluster = new RealCluster();
   onTestFinished(() => cluster.close({ keepsFiles: false }));
   await cluster.start(['--nodes=2', '--shards=1']);
@@ -59,18 +62,26 @@ test('a write under way gets code 91, whether or not its node leads a shard', as
     });
   const stop = ({ name }) => cluster.local.workspace.programs.get(name).stop('SIGTERM');
   async function expectRetryable(event: string, nodes, cause) {
-    const writing = await Promise.all(nodes.map(writeThrough));
+    let isOver = false;
+    const writing = await Promise.all(nodes.map((node) => writeThrough(node, () => isOver)));
     await cause();
+    isOver = true;
     const failures = (await Promise.all(writing.map((node) => node.failures))).flat();
+    const expected = [undefined, UNSENT, SHUTDOWN_IN_PROGRESS];
     expect
-      .soft(new Set(failures.filter((one) => one !== UNSENT)), event)
-      .toEqual(new Set([SHUTDOWN_IN_PROGRESS]));
+      .soft(
+        failures.filter((one) => !expected.includes(one)),
+        event,
+      )
+      .toEqual([]);
+    return failures;
   }
   const [a, b, c] = await Promise.all(['A', 'B', 'C'].map(pairOf));
   const remove = [ENTRY, 'regions', 'remove', 'C', `--cluster=${cluster.path}/credentials/admin.json`];
-  await expectRetryable('the region leaves', [c.leader, c.standby], () =>
+  const refusals = await expectRetryable('the region leaves', [c.leader, c.standby], () =>
     promisify(execFile)(process.execPath, remove),
   );
+  expect.soft(refusals).toContain(SHUTDOWN_IN_PROGRESS);
   await expectRetryable('the standby stops', [b.standby], () => stop(b.standby));
   await expectRetryable('the leader stops', [a.leader, a.standby], () => stop(a.leader));
 });

@@ -11,7 +11,8 @@
  * - `write` tests the filter again inside `modify`, and passes on the update's operators, which regions
  *   replay (decision 054). A retryable write logs its result (decision 132).
  * - `session` keeps cursors, and each transaction's handle on the shards that hold its snapshot and staged
- *   writes. In a cluster, `nodes` passes each command to the node of its session or cursor.
+ *   writes. In a cluster, `nodes` passes each command to the node of its session or cursor, and moves the
+ *   cursors of a node that leaves.
  * - `change-stream` merges the collections' change feeds by time.
  * - `views` rewrites a read of a view as a pipeline over its source. `capped` trims by natural order, which
  *   all regions share, and feeds tailable cursors from the change feed.
