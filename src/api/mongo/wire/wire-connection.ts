@@ -178,11 +178,6 @@ export class WireConnection implements ConnectionHandler {
   async #streamHello(frame: Frame, first: Doc): Promise<Doc> {
     const command = first.has('topologyVersion') ? readCommand(frame) : undefined;
     let reply = first;
-    if (command?.has('topologyVersion') && !this.#client.isClosed)
-      this.#services.monitors.open.set(this.#client, {
-        openedMs: this.#openedMs,
-        close: () => this.#connection.close(),
-      });
     while (command?.get('topologyVersion')) {
       const version = reply.get('topologyVersion');
       // This also waits while the region is paused, so that the monitor notices the silence.
@@ -217,6 +212,10 @@ export class WireConnection implements ConnectionHandler {
       const command = reading instanceof Promise ? await reading : reading;
       this.#hasSeenPrimary ||= !isSecondary(this.#services);
       this.#wasRetryable = command.has('txnNumber');
+      if (command.has('maxAwaitTimeMS') && !this.#client.isClosed) {
+        const monitor = { openedMs: this.#openedMs, close: () => this.#connection.close() };
+        this.#services.monitors.open.set(this.#client, monitor);
+      }
       if (frame.wantsReply && command.has('txnNumber')) this.#unanswered = { frame, command };
       const request = { services: this.#services, client: this.#client, command, payload: frame.payload };
       return await this.#unacknowledged.schedule(request, frame.wantsReply, () => this.#runCommand(request));
