@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
-import { connectMongo } from '../../kit/mongo-client.ts';
+import { connectMongo, messageOf } from '../../kit/mongo-client.ts';
 
 const LEVELS = ['Strong', 'BoundedStaleness', 'Session', 'ConsistentPrefix', 'Eventual'];
 const lsid = { id: { $binary: { base64: btoa('0123456789abcdef'), subType: '04' } } };
@@ -41,7 +41,12 @@ async function open(api, level = 'Session') {
   const options = { consistency, multipleWriteRegions: level !== 'Strong', link: { delayMs: 40 } };
   const { regions, endpoint } = await openApiDeployment(api, options);
   onTestFinished(() => regions.close());
-  return { regions, release: endpoint('A').release, ...(await regions.until(CLIENTS[api](endpoint('A')))) };
+  return {
+    regions,
+    endpoint,
+    release: endpoint('A').release,
+    ...(await regions.until(CLIENTS[api](endpoint('A')))),
+  };
 }
 
 test.each(Object.keys(CLIENTS).flatMap((api) => LEVELS.map((level) => [api, level])))(
@@ -52,10 +57,23 @@ test.each(Object.keys(CLIENTS).flatMap((api) => LEVELS.map((level) => [api, leve
     release();
     await regions.until(writing);
     expect(connection.isClosed).toBe(false);
-    await regions.run(50);
+    // A MongoDB driver first gets time to notice that its monitor is gone.
+    await regions.run(api === 'mongo' ? 1_100 : 50);
     expect(connection.isClosed).toBe(true);
   },
 );
+
+test("a MongoDB driver's monitor ends first, also during its first wait", async () => {
+  const { regions, endpoint, release, connection, run, write } = await open('mongo');
+  const { topologyVersion } = await regions.until(run({ hello: 1 }));
+  const monitor = endpoint('A').connect();
+  monitor.send(messageOf({ hello: 1, topologyVersion, maxAwaitTimeMS: 10_000 }));
+  await regions.run(10);
+  release();
+  await regions.until(write());
+  await regions.run(50);
+  expect([monitor.isClosed, connection.isClosed]).toEqual([true, false]);
+});
 
 test('a connection of retryable writes stays until the next, which is refused without effect', async () => {
   const { regions, release, connection, run } = await open('mongo');
