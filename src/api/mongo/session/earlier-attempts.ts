@@ -16,7 +16,7 @@ import type { Operation } from '../operation.ts';
 
 export const WAIT_MS = 10_000;
 const POLL_MS = 50;
-/** After this silence a region counts as dead: its leases have ended, and balancers have moved its clients. */
+/** After this silence a region counts as dead, as it does for the balancers that move its clients. */
 const SILENCE_MS = 2_000;
 /** Even a silent region gets this long, because a third region may still reach it. */
 const DETOUR_MS = 500;
@@ -60,7 +60,7 @@ export async function endEarlierAttempts(
   return regions.filter((_, at) => answers[at]?.includes(false));
 }
 
-/** Undefined once the region is silent. The question stays on its way, and still fences a region that wakes. */
+/** Undefined once the region is silent. The question stays on its way, to fence a region that wakes. */
 function unlessSilent<Answer>(
   { services }: Operation,
   region: string,
