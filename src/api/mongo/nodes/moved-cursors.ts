@@ -46,7 +46,7 @@ interface Failure {
   readonly message: string;
 }
 
-/** A node reads ahead for this long. It serves its clients meanwhile, except for the cursors that it packs. */
+/** A node reads ahead for this long. Meanwhile only the cursors that it packs wait. */
 const PACK_MS_MAX = 10_000;
 const POLL_MS = 20;
 
