@@ -73,7 +73,11 @@ test("a MongoDB driver's monitor ends first, also during its first wait", async 
   await regions.until(write());
   await regions.run(50);
   expect([monitor.isClosed, connection.isClosed]).toEqual([true, false]);
-  await expect(endpoint('A').connect().request(messageOf({ hello: 1 }))).rejects.toThrow('closed');
+  await expect(
+    endpoint('A')
+      .connect()
+      .request(messageOf({ hello: 1 })),
+  ).rejects.toThrow('closed');
 });
 
 test('a connection of retryable writes stays until the next, which is refused without effect', async () => {
