@@ -101,7 +101,7 @@ async function populate(server: ServerProcess) {
   return apis;
 }
 
-test.runIf(CAN_MOUNT).each(['none', 'process'])(
+(CAN_MOUNT ? test : test.skip).each(['none', 'process'])(
   'a server restarts on a full disk, serves reads and deletions, and recovers (isolation %s)',
   async (isolation) => {
     const disk = await mountSmallDisk(200);
