@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { promisify } from 'node:util';
 import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
+import { MongoClient } from 'mongodb';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
@@ -87,6 +88,13 @@ test('it runs thirteen processes, and a client of the global endpoint reaches ev
       async () => (await clientAt(endpoint).database('d').container('c').item('a', 'a').read()).resource,
     );
   await eventually(() => orrery('status', `--cluster=${data}/credentials/admin.json`));
+});
+
+test("the members of MongoDB's replica set are the regions' balancers, not single nodes", async () => {
+  const client = new MongoClient(up.apis.mongo.replace('directConnection=true', 'replicaSet=globaldb'));
+  onTestFinished(() => client.close());
+  const { hosts } = await client.db('admin').command({ hello: 1 });
+  expect(hosts).toEqual(up.regions.map(({ apis }) => new URL(apis.mongo).host));
 });
 
 const NUMBERS = [...Array(12).keys()];

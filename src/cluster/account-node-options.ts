@@ -1,10 +1,9 @@
-import type { RegionEndpoint } from '../account/index.ts';
 import type { ApiPorts } from '../deployment/index.ts';
 import type { Log } from '../log/index.ts';
 import type { ManagementFlags } from './control/account-term.ts';
 import type { CoordinatorLinkOptions } from './coordinator-link.ts';
 import type { LogGroups } from './logs/log-groups.ts';
-import type { Member } from './membership/member.ts';
+import type { BalancedEndpoint, Member } from './membership/member.ts';
 import type { ShardOptions, SharedRegionOptions } from './shard-options.ts';
 
 export interface AccountNodeOptions
@@ -20,7 +19,7 @@ export interface AccountNodeOptions
   /** Set for a tenant: the prefix of its streams' names. A tenant's failure does not end the process. */
   readonly streamPrefix?: string;
   /** The regions' endpoints in the node's credentials file. */
-  readonly endpoints: readonly RegionEndpoint[];
+  readonly endpoints: readonly BalancedEndpoint[];
   readonly apiPorts: ApiPorts;
   /** The node's folder, and its own log, with copies of the account and of the list of nodes. */
   readonly data: string;

@@ -119,7 +119,12 @@ export class LocalCluster {
     const { values, start } = this.workspace.options.flags;
     const { requireSignIn } = values;
     const folder = this.#folder;
-    const endpoints = regions.map(({ name, endpoint }) => ({ name, endpoint }));
+    // A MongoDB driver sends every `getMore` to the member that `hello` has named, which must outlive a node.
+    const endpoints = regions.map(({ name, endpoint, apis: { mongo } }) => ({
+      name,
+      endpoint,
+      ...(mongo !== undefined && { apiPorts: { mongo: Number(new URL(mongo).port) } }),
+    }));
     if ((await this.workspace.disk.list(folder)).includes(`${ADMIN}.json`)) {
       await renewCredentials(folder, endpoints, {
         key: values.key,

@@ -1,5 +1,12 @@
+import type { RegionEndpoint } from '../../account/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { ApiPorts } from '../../deployment/index.ts';
+
+/** A region's load balancer, as the credentials name it. */
+export interface BalancedEndpoint extends RegionEndpoint {
+  /** Those of its ports that differ from the nodes' own, and that nodes announce in their place. */
+  readonly apiPorts?: ApiPorts;
+}
 
 /** The record that a node publishes about itself. */
 export interface Member {
@@ -10,6 +17,7 @@ export interface Member {
   readonly zone?: string;
   /** The URL of the region's SQL API. */
   readonly endpoint: string;
+  /** Where clients reach the other APIs, at the host of `endpoint`. */
   readonly apiPorts: ApiPorts;
   /** Absent with one shard, and while the node is stopping or cannot reach its only log group. */
   readonly holdings?: Holdings | undefined;

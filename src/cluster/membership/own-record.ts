@@ -19,12 +19,12 @@ export function ownRecord(
     const marks = { ...(outage && { outage }), ...(isResigning && { isResigning }) };
     return term === undefined ? [] : [{ origin, shard, term: term.leadership.term, ...marks }];
   });
-  const endpoint = endpoints.find(({ name }) => name === region)?.endpoint ?? '';
+  const balancer = endpoints.find(({ name }) => name === region);
   return {
     address,
     region,
-    endpoint,
-    apiPorts,
+    endpoint: balancer?.endpoint ?? '',
+    apiPorts: { ...apiPorts, ...balancer?.apiPorts },
     leads,
     ...(zone !== undefined && { zone }),
     ...(options.management.allowFaults && { allowsFaults: true }),

@@ -7,7 +7,7 @@
  */
 
 import { X509Certificate } from 'node:crypto';
-import type { AccountState, RegionEndpoint } from '../../account/index.ts';
+import type { AccountState } from '../../account/index.ts';
 import { spellingAmong } from '../../account/index.ts';
 import type { Durability } from '../../log/index.ts';
 import { slug } from '../../region/index.ts';
@@ -23,6 +23,7 @@ import {
 import { readText } from '../../server/index.ts';
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../logs/log-bindings.ts';
+import type { BalancedEndpoint } from '../membership/member.ts';
 
 const FORMAT = 1;
 export const ADMIN = 'admin';
@@ -38,7 +39,7 @@ export interface ClusterDescription {
   readonly key: string;
   /** Management asks loopback callers to sign in too. Absent, and so true, up to data format 3. */
   readonly requireSignIn?: boolean;
-  readonly endpoints: readonly RegionEndpoint[];
+  readonly endpoints: readonly BalancedEndpoint[];
   /** After an import: the regions as `--region` spelled them. They name the files. */
   readonly regionSpellings?: readonly string[];
   /** Further host names that every region's certificate is valid for, besides the hosts of the endpoints. */
@@ -129,7 +130,7 @@ export async function writeCredentials(
  */
 export async function renewCredentials(
   folder: string,
-  changed: readonly RegionEndpoint[],
+  changed: readonly BalancedEndpoint[],
   { revokes, ...changes }: Partial<ClusterDescription> & { readonly revokes?: boolean } = {},
 ): Promise<string[]> {
   const admin = await readCredentials(credentialsPath(folder, ADMIN));
@@ -149,9 +150,9 @@ export async function renewCredentials(
 
 /** The endpoints, with their regions named as in `regions`. */
 export function respelled(
-  endpoints: readonly RegionEndpoint[],
+  endpoints: readonly BalancedEndpoint[],
   regions: readonly { readonly name: string }[],
-): RegionEndpoint[] {
+): BalancedEndpoint[] {
   const names = regions.map(({ name }) => name);
   return endpoints.map((one) => ({ ...one, name: spellingAmong(names, one.name) }));
 }

@@ -5,7 +5,6 @@ import {
   CLUSTER_VERSION,
   logAccount,
   namesOfVersion,
-  type RegionEndpoint,
   securityOf,
   shardNumbers,
   shardsToAdd,
@@ -18,6 +17,7 @@ import { checkNewRegions, checkSameAccount, KEY_DOWNGRADE_REFUSAL, newAccount } 
 import { ClusterError } from '../cluster-error.ts';
 import type { Bindings } from '../logs/log-bindings.ts';
 import { LoggedValue } from '../logs/logged-value.ts';
+import type { BalancedEndpoint } from '../membership/member.ts';
 import { ADMIN, type ClusterDescription, respelled, writeCredentials } from './credentials.ts';
 import { directoryHome, fillLog, fixedCoordinator, type HomeContext } from './homes.ts';
 import { ImportedServer } from './import-server.ts';
@@ -26,7 +26,7 @@ import { newestKeyOf } from './node-keys.ts';
 export interface ClusterPlan {
   readonly folder: string;
   readonly directory: string;
-  readonly endpoints: readonly RegionEndpoint[];
+  readonly endpoints: readonly BalancedEndpoint[];
   /** The account's settings. */
   readonly start: StartOptions;
   readonly key: string | undefined;
