@@ -23,8 +23,9 @@ describe.each(processLayouts({ more: [] }, { more: ['--workers', '2'] }))('the d
     expect(await inTransaction(client, read)).toEqual({ _id: 'a', n: 1 });
   }, 20_000);
 
-  test('gets a write concern error when wtimeout expires', async () => {
-    const stock = clientIn(0).db('m').collection('stock');
+  // With several shards, one of the collections is not in the process that runs the command.
+  test.each(['stock', 'spares'])('gets a write concern error when wtimeout expires in %s', async (name) => {
+    const stock = clientIn(0).db('m').collection(name);
     await stock.insertOne({ _id: 'a', n: 1 });
     await server.faults.quiesce();
     await server.faults.add({ kind: 'isolate', region: A });

@@ -13,6 +13,7 @@ import type { EngineOptions } from '../engine-options.ts';
 import type { Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import { type Operation, type OperationRequest, operationOf } from '../operations.ts';
+import { isRepeated } from '../requests/callback-errors.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { CommitRequest, FinishRequest, JointResult } from '../transaction-operations.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
@@ -157,6 +158,8 @@ export class DecidedOperations {
     const { path, partitionKey } = awaiting.subject;
     const answer = await running.catch(async (error: unknown) => {
       if (error instanceof DatabaseError && TELLING_NOTHING.includes(error.kind.status)) throw error;
+      // No client learns what this attempt has read. The next one reads it again, and is confirmed.
+      if (isRepeated(error)) throw error;
       const containerRid = this.#options.directory.findContainer(path.database, path.container)?.rid ?? '';
       const range = error instanceof ResultError ? error.head : { containerRid };
       throw (await this.#confirm(awaiting, [range], false)) ? error : unconfirmed(awaiting);
