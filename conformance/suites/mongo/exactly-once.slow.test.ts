@@ -106,7 +106,8 @@ async function connectThroughRelay(target) {
   const listener = createServer(async (near) => {
     near.on('error', () => undefined);
     await pause;
-    const far = connect(Number(new URL(target()).port), '127.0.0.1').on('error', () => undefined);
+    const { port, hostname } = new URL(target());
+    const far = connect(Number(port), hostname).on('error', () => undefined);
     sockets.add(near);
     let isMarked = false;
     near.on('data', (bytes) => {
