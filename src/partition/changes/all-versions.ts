@@ -6,10 +6,11 @@
  * item's last change as its current state would then be wrong, so the feed follows such a write with an
  * *echo*: the item's visible version, reported again.
  *
- * Each page scans the log, collects what to report (`Told`), and then looks back in the log for three things:
+ * Each page scans the log, collects what to report (`Told`), and then looks back in the log for four things:
  * each item's previous version; deletes that the reader already has and that a late write must not seem to
- * undo (`Doubt`); and updates that overwrote a concurrent write, which must be reported whole
- * (crossed-updates.ts). The log's *log base* is the checkpoint up to which it is trimmed.
+ * undo (`Doubt`); updates that overwrote a concurrent write, which must be reported whole
+ * (crossed-updates.ts); and retried statements of which the reader already has an attempt
+ * (repeated-attempts.ts). The log's *log base* is the checkpoint up to which it is trimmed.
  */
 
 import { type Dot, type HybridTime, sameDot, tickOf, type VersionVector } from '../../causality/index.ts';
@@ -25,6 +26,7 @@ import {
 } from '../../merge/index.ts';
 import { assignedPaths } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
+import type { HeldItem } from '../cache/held-item.ts';
 import { candidateOf } from '../cache/item-cache.ts';
 import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -32,9 +34,16 @@ import { isWholeKey } from '../codec/key-deletion-record.ts';
 import { holds } from '../host/split-lineage.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
-import { isWholeItem } from './contested-items.ts';
+import { isWholeItem, needsWholeReport } from './contested-items.ts';
 import { findCrossed, type LateUpdate } from './crossed-updates.ts';
 import { glance, isAhead } from './newest-versions.ts';
+import {
+  attemptsIn,
+  findRepeated,
+  type LateAttempt,
+  type LoggedAttempt,
+  type Verdict,
+} from './repeated-attempts.ts';
 import { stepsOf } from './transaction-steps.ts';
 import { lsnOf, readRetained } from './write-search.ts';
 
@@ -84,6 +93,8 @@ interface Told extends Omit<ItemVersion, 'previous'> {
   readonly previous?: ItemVersion['previous'];
   /** Marks an echo: the item's visible version after the entry, and not one of the entry's writes. */
   readonly isEcho?: true;
+  /** Set in a write that may be a second attempt, and in its echo. */
+  readonly attempt?: LateAttempt | undefined;
 }
 
 /**
@@ -110,13 +121,18 @@ export async function readVersions(
   const doubts = scan.told.flatMap(({ doubt }) => doubt ?? []);
   const ended = await findEnded(partition, doubts, request.turn);
   const crossed = new Set((await findCrossed(partition, scan.late, request.turn)).map(writeName));
+  const attempts = scan.told.flatMap(({ attempt, isEcho }) => (attempt && !isEcho ? attempt : []));
+  const repeated = await findRepeated(partition, attempts, request);
   const versions: ItemVersion[] = [];
-  for (const { replaced, doubt, previous, isEcho: _, ...version } of scan.told) {
+  for (const { replaced, doubt, previous, isEcho, attempt, ...version } of scan.told) {
     const { isPatch, assigned, ...whole } = version;
-    versions.push({
-      ...(crossed.size > 0 && crossed.has(writeName(version)) ? whole : version),
-      previous: previous ?? (replaced && (await scan.previousOf(version, replaced))),
-    });
+    const verdict = attempt && repeated.get(attempt);
+    if (verdict === undefined)
+      versions.push({
+        ...(crossed.size > 0 && crossed.has(writeName(version)) ? whole : version),
+        previous: previous ?? (replaced && (await scan.previousOf(version, replaced))),
+      });
+    else if (!isEcho) versions.push(...inPlaceOf(whole, verdict));
     if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
     await request.turn();
   }
@@ -153,11 +169,13 @@ class AllVersions implements ChangeScan {
     );
   }
 
-  take(bytes: Uint8Array, { dot }: EntryHead, lsn: Lsn): number {
+  take(bytes: Uint8Array, { dot, context }: EntryHead, lsn: Lsn): number {
     this.#lsns.set(nameOf(dot), lsn);
     const entry = decodeEntry(bytes);
     const { changes, replaced } = entry;
     const start = this.told.length;
+    const isLate = context.total() < this.#request.seen.total() - 1;
+    const attempts = isLate ? attemptsIn(entry) : undefined;
     for (const [place, { itemKey, operation }] of changes.entries()) {
       if (operation.kind === 'refer' || isWholeKey(itemKey) || !holds(this.#request.range, itemKey)) continue;
       if (operation.time < this.#request.since) continue;
@@ -166,13 +184,24 @@ class AllVersions implements ChangeScan {
       this.basedOn = Math.max(this.basedOn, item?.lsn ?? 0);
       const shown = candidateOf(item);
       const tick = tickOf(operation.time, place);
+      const attempt = this.#ifContested(attempts?.get(itemKey), item);
       if (operation.kind !== 'settle' && !isSilent(operation)) {
         const isNew = replaced !== undefined && replaced[place] === undefined;
         const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
         const told = toldOf(operation, isNew);
         this.#noteIfLate(itemKey, operation);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
-        this.#report({ ...told, ...edits, key: itemKey, lsn, dot, tick, replaced: replaced?.[place], doubt });
+        this.#report({
+          ...told,
+          ...edits,
+          key: itemKey,
+          lsn,
+          dot,
+          tick,
+          replaced: replaced?.[place],
+          doubt,
+          attempt,
+        });
       }
       if (operation.kind === 'settle' && item?.visible === undefined) {
         // The item has lost a unique value, or its last version was settled as a conflict.
@@ -197,6 +226,7 @@ class AllVersions implements ChangeScan {
         tick,
         replaced: undefined,
         isEcho: true,
+        attempt,
       });
     }
     if (entry.joint !== undefined && this.#request.withPrevious) this.#reportSteps(entry, lsn, start);
@@ -242,9 +272,19 @@ class AllVersions implements ChangeScan {
         replaced: earlier === undefined ? first.get(key)?.replaced : undefined,
         previous: earlier?.body && { lsn, body: earlier.body },
         doubt: isLast ? last.get(key)?.doubt : undefined,
+        attempt: isLast && earlier === undefined ? last.get(key)?.attempt : undefined,
       });
     }
     for (const one of told) if (one.isEcho) this.told.push(one);
+  }
+
+  /** Spares most late writes a search: one that is visible and has met no other is the only attempt. */
+  #ifContested(attempt: LoggedAttempt | undefined, item: HeldItem | undefined): LateAttempt | undefined {
+    if (attempt === undefined) return undefined;
+    const shown = candidateOf(item);
+    if (item && shown && isMadeBy(shown, attempt.operation) && !needsWholeReport(item.state))
+      return undefined;
+    return { ...attempt, shown, told: this.#request.seen.clone() };
   }
 
   #noteIfLate(key: ItemKey, operation: ItemOperation): void {
@@ -378,6 +418,18 @@ function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
   return {
     assigned: operation.update?.assigned ?? operation.assigned ?? assignedPaths(operation.patch?.edits),
   };
+}
+
+/**
+ * The echo, if any, that stands for a second attempt. One that changes only system properties is a patch that
+ * assigned nothing: NoSQL readers need its etag, and change streams have no event for it.
+ */
+function inPlaceOf(attempt: Omit<ItemVersion, 'previous'>, { echo, alike }: Verdict): ItemVersion[] {
+  if (echo === undefined) return [];
+  const { commit: _, ...place } = attempt;
+  const version = { ...place, kind: 'replace', time: echo.time, body: echo.body } as const;
+  if (alike === undefined) return [{ ...version, previous: undefined }];
+  return [{ ...version, isPatch: true, assigned: [], previous: { lsn: undefined, body: alike } }];
 }
 
 function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {

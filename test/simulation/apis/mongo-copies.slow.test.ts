@@ -1,5 +1,5 @@
 // Readers keep copies of a collection from a change stream's events alone, while regions write to the same
-// documents, are cut off, crash and fail over, and the readers restart.
+// documents, execute the same retried writes, are cut off, crash and fail over, and the readers restart.
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
@@ -84,7 +84,7 @@ async function play(seed: number, isMulti: boolean): Promise<void> {
     const timeout = regions.runtime.sleep(TIMEOUT_MS, 'timeout').then(() => Promise.reject({}));
     return Promise.race([sent, timeout]).catch(({ code }) => {
       if (code === undefined) clients.delete(key);
-      if (actor !== 'writer' && code !== undefined) codes.add(code);
+      if (!actor.startsWith('writer') && code !== undefined) codes.add(code);
     });
   };
   const codes = new Set();
@@ -100,9 +100,19 @@ async function play(seed: number, isMulti: boolean): Promise<void> {
   const seen = { insert: 0, update: 0, replace: 0, delete: 0 };
   let [isWriting, isReading] = [true, true];
   const nextWrite = await writesOf(seed, random);
+  let sessionCount = 0;
+  /** Sends the command to a second region too, as a driver does that gets no reply. */
+  const retried = (name: string, command: object) => {
+    const attempt = { ...command, lsid: { id: `retried ${++sessionCount}` }, txnNumber: 1 };
+    void send(`writer from ${name}`, random.pick(regions.names.filter((one) => one !== name)), attempt);
+    return attempt;
+  };
   const write = async (name: string) => {
     for (; isWriting; await pause(60))
-      for (const command of nextWrite()) if (!(await send('writer', name, command))) break;
+      for (const command of nextWrite()) {
+        const isRetried = !('lsid' in command) && random.next() < 0.2;
+        if (!(await send('writer', name, isRetried ? retried(name, command) : command))) break;
+      }
   };
   /** Stores its token with each event. It restarts now and then, in any of its regions. */
   const read = async (names: readonly string[]) => {
