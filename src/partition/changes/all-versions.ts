@@ -98,8 +98,8 @@ interface Told extends Omit<ItemVersion, 'previous'> {
 }
 
 /**
- * A write to an item that no longer exists. The reader may already have received a delete that was concurrent
- * with the write, and must then get the delete again.
+ * A write to an incarnation that no longer exists. The reader may already have received a delete that was
+ * concurrent with the write, and must then get the delete again, or the `successor`.
  */
 interface Doubt {
   readonly key: ItemKey;
@@ -108,6 +108,11 @@ interface Doubt {
   readonly context: VersionVector;
   /** The writes that the reader has received, up to this one. */
   readonly told: VersionVector;
+  /**
+   * The visible version of a new incarnation, if it is ahead of the reader. It is echoed early, because its
+   * writers may have met no conflict, and their updates would then apply to the text of the dead write.
+   */
+  readonly successor: StoredPut | undefined;
 }
 
 /** Reads a page of all the versions that the reader has not seen. Resolves once they are durable here. */
@@ -132,8 +137,9 @@ export async function readVersions(
         ...(crossed.size > 0 && crossed.has(writeName(version)) ? whole : version),
         previous: previous ?? (replaced && (await scan.previousOf(version, replaced))),
       });
-    else if (!isEcho) versions.push(...inPlaceOf(whole, verdict));
-    if (doubt !== undefined && ended.has(doubt)) versions.push(endOf(version));
+    else if (!isEcho) versions.push(...echoOf(whole, verdict));
+    if (doubt !== undefined && ended.has(doubt))
+      versions.push(...(doubt.successor ? echoOf(whole, { echo: doubt.successor }) : [endOf(version)]));
     await request.turn();
   }
   return { ...scanned, versions, bytes: scan.bytes };
@@ -187,7 +193,7 @@ class AllVersions implements ChangeScan {
       const attempt = this.#ifContested(attempts?.get(itemKey), item);
       if (operation.kind !== 'settle' && !isSilent(operation)) {
         const isNew = replaced !== undefined && replaced[place] === undefined;
-        const doubt = shown === undefined ? doubtIn(itemKey, operation, this.#request.seen) : undefined;
+        const doubt = doubtIn({ itemKey, operation }, shown, this.#request.seen);
         const told = toldOf(operation, isNew);
         this.#noteIfLate(itemKey, operation);
         const edits = this.#request.withPrevious && told.isPatch && editsIn(operation);
@@ -421,12 +427,12 @@ function editsIn(operation: ItemOperation): Pick<Told, 'assigned'> {
 }
 
 /**
- * The echo, if any, that stands for a second attempt. One that changes only system properties is a patch that
- * assigned nothing: NoSQL readers need its etag, and change streams have no event for it.
+ * The echo, if any, at the place of a write. One that changes only system properties is a patch that assigned
+ * nothing: NoSQL readers need its etag, and change streams have no event for it.
  */
-function inPlaceOf(attempt: Omit<ItemVersion, 'previous'>, { echo, alike }: Verdict): ItemVersion[] {
+function echoOf(write: Omit<ItemVersion, 'previous'>, { echo, alike }: Verdict): ItemVersion[] {
   if (echo === undefined) return [];
-  const { commit: _, ...place } = attempt;
+  const { commit: _, ...place } = write;
   const version = { ...place, kind: 'replace', time: echo.time, body: echo.body } as const;
   if (alike === undefined) return [{ ...version, previous: undefined }];
   return [{ ...version, isPatch: true, assigned: [], previous: { lsn: undefined, body: alike } }];
@@ -440,9 +446,15 @@ function endOf(version: Omit<ItemVersion, 'previous'>): ItemVersion {
 /**
  * `seen` is the reader's vector, this operation included. Undefined if the write's origin had seen all of it.
  */
-function doubtIn(key: ItemKey, operation: ItemOperation, seen: VersionVector): Doubt | undefined {
+function doubtIn(
+  { itemKey: key, operation }: Change,
+  shown: StoredPut | undefined,
+  seen: VersionVector,
+): Doubt | undefined {
   if (operation.kind !== 'put' || operation.context.total() >= seen.total() - 1) return undefined;
-  return { key, incarnation: operation.incarnation, context: operation.context, told: seen.clone() };
+  const { incarnation, context } = operation;
+  if (shown !== undefined && (shown.incarnation === incarnation || !isAhead(shown, seen))) return undefined;
+  return { key, incarnation, context, told: seen.clone(), successor: shown };
 }
 
 /** Whether this version is exactly what the operation wrote, and not a merge with other writes. */

@@ -180,3 +180,8 @@ test('equal writes of two commands are both reported', async () => {
   const { readers } = await play([retryable(insert(2), 1)], [retryable(insert(2), 2)]);
   for (const { events } of readers) expect(typesOf(events).slice(0, 2)).toEqual(['insert', 'insert']);
 });
+
+test.each([0, 1])('a late write leaves no trace in a document inserted anew, order %i', async (at) => {
+  const sides = [[remove(1), update(1, { x: 1 })], [update(1, { y: 1 })]];
+  await play(sides[at], sides[1 - at], [set(1, { last: true })]);
+});
