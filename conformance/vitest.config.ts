@@ -69,7 +69,7 @@ export default defineConfig(({ mode }) => ({
       project('processes', tiered(BOTH_WAYS), {
         env: { TEST_SDK: 'newest', ORRERY_ISOLATION: 'process' },
       }),
-      // The slow tier plays each fault once at each level; `npm run test:chaos` goes on for ten minutes.
+      // The slow tier plays each fault once at each level; `.ci/full long-chaos` goes on for ten minutes.
       project('chaos', slowTierOnly(CHAOS), {
         pool: NAMESPACE_POOL,
         env: { CHAOS_SECONDS: process.env.CHAOS_SECONDS ?? (mode === 'chaos' ? '600' : '60') },

@@ -1,5 +1,5 @@
-// `npm run test:plan` proves that `.ci/run` or `.ci/full` runs every test. It asks Vitest which files each stage's
-// own command line selects, and compares them with the files of the repository and of every Vitest project.
+// Proves that `.ci/run` or `.ci/full` runs every test. It asks Vitest which files each stage's own command line
+// selects, and compares them with the files of the repository and of every Vitest project.
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -29,8 +29,9 @@ async function filesOf(stage) {
 const problems = [];
 const planned = [];
 for (const stage of [...RUNS.quick.stages, ...RUNS.gate.stages, ...Object.values(PARTS)]) {
+  if (!['vitest', 'sh'].includes(stage.argv[0])) continue;
   // A stage that picks tests by their names does not cover its files.
-  if (stage.argv[0] === 'npm' || stage.argv.some((word) => word.startsWith('--testNamePattern'))) continue;
+  if (stage.argv.some((word) => word.startsWith('--testNamePattern'))) continue;
   const files = await filesOf(stage);
   if (files.length === 0) problems.push(`The stage "${stage.title}" has no files.`);
   planned.push(...files);

@@ -1,4 +1,4 @@
-// `node scripts/run-tests.js quick|slow|gate` and `… full [--list | PART...]` run stages of `test-plan.js`.
+// `npm test [slow | gate]` and `.ci/full [--list | PART...]` run stages of `test-plan.js`.
 // It prints a line for each stage and then a summary, and keeps the stages' own output in files.
 import { mkdirSync } from 'node:fs';
 import { NOT_RUN, PARTS, PREPARATION, RUNS } from './test-plan.js';
@@ -7,7 +7,7 @@ import { summaryOf } from './test-summary.js';
 
 const PART_SECONDS = 25 * 60;
 
-const [name, ...parts] = process.argv.slice(2);
+const [name = 'quick', ...parts] = process.argv.slice(2);
 
 /** @param {string} message @returns {never} */
 function refuse(message) {
@@ -36,7 +36,7 @@ async function runAll({ budgetSeconds, stages }) {
   const folder = `node_modules/.cache/orrery-tests/${name}`;
   mkdirSync(folder, { recursive: true });
   console.log(`This run has a budget of ${budgetSeconds / 60} minutes. Its full output goes to ${folder}.`);
-  if (name === 'quick') console.log('It leaves out the slow tier: npm run test:slow');
+  if (name === 'quick') console.log('It leaves out the slow tier: npm test slow');
   // A suite that was asked for by name fails if it cannot run.
   const mayLeaveOut = name === 'full' && parts.length === 0;
   const [results, notRun, beside] = [[], [], []];

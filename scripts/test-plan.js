@@ -8,7 +8,7 @@ const RELEASES = { previous: '446eea08', older: 'b77b74bc' };
 /**
  * @typedef {object} Stage
  * @property {string} title
- * @property {string[]} argv a command line that begins with `npm`, `vitest` or `sh`
+ * @property {string[]} argv a command line that begins with `npm`, `node`, `sh` or a tool of `test-stage.js`
  * @property {string} [cwd]
  * @property {Record<string, string>} [env]
  * @property {string} [vitest] what a user types before a project and a file, to repeat that file
@@ -19,7 +19,10 @@ const RELEASES = { previous: '446eea08', older: 'b77b74bc' };
  */
 
 /** @type {(title: string, ...argv: string[]) => Stage} */
-const script = (title, ...argv) => ({ title, argv: ['npm', 'run', '--silent', ...argv] });
+const command = (title, ...argv) => ({ title, argv });
+
+/** @type {typeof command} */
+const script = (title, ...argv) => command(title, 'npm', 'run', '--silent', ...argv);
 
 /** @type {(title: string, tier: string, projects: string[], ...more: string[]) => Stage} */
 const vitest = (title, tier, projects, ...more) => ({
@@ -65,12 +68,14 @@ const suitesOf = (tier) => [
   clients('official clients', tier, []),
 ];
 
-const BRIEF_SEEDS = script('240 brief simulator seeds', 'test:sim-seeds');
+const BRIEF_SEEDS = script('240 brief simulator seeds', 'sim', '--', '--seeds', '240', '--scale', 'brief');
+
+const QUERY_FILES = ['src/sql', 'src/scan', 'test/integration/sql', 'test/integration/partition'];
 
 /** @type {Stage[]} */
 export const PREPARATION = [
   { ...script('types and build', 'build'), isRequired: true },
-  { ...script('installing the clients', 'install:clients'), isRequired: true },
+  { ...command('installing the clients', 'node', 'scripts/install.js', 'conformance'), isRequired: true },
 ];
 
 /** The exit code of an external suite that lacks a program or its data. */
@@ -84,7 +89,11 @@ export const EXTERNAL_SUITES = readdirSync('conformance/external')
 export const RUNS = {
   quick: {
     budgetSeconds: 180,
-    stages: [{ ...script('lint', 'lint'), isBeside: true }, ...PREPARATION, ...suitesOf('quick')],
+    stages: [
+      { ...command('lint', 'biome', 'check', '.'), isBeside: true },
+      ...PREPARATION,
+      ...suitesOf('quick'),
+    ],
   },
   slow: {
     budgetSeconds: 3_600,
@@ -95,10 +104,10 @@ export const RUNS = {
     budgetSeconds: 900,
     stages: [
       vitest('slow tests in one process', 'slow', ['unit', 'sim'], ...GATE_FILES.inProcess),
-      { ...script('dead code', 'dead-code'), isBeside: true },
-      { ...script("types, with the console's", 'typecheck'), isBeside: true },
+      { ...command('dead code', 'knip'), isBeside: true },
+      { ...command("the console's types", 'tsc', '-p', 'console'), isBeside: true },
       vitest('real processes', 'slow', ['e2e'], '--maxWorkers=3', ...GATE_FILES.processes),
-      { ...script('every test has a command', 'test:plan'), isBeside: true },
+      { ...command('every test has a command', 'node', 'scripts/check-test-plan.js'), isBeside: true },
       clients('official clients', 'slow', ['conformance', 'processes'], ...GATE_FILES.clients),
       vitest('the console', 'all', ['console'], 'daily-use'),
       cluster('a dead node of a cluster', '--short', 'cluster/faults', '--testNamePattern=kill a node'),
@@ -114,10 +123,18 @@ export const PARTS = {
   mutations: vitest('faults that the simulator must find', 'full', ['mutations']),
   seeds: BRIEF_SEEDS,
   'full-seeds': script('16 full simulator seeds', 'sim', '--', '--seeds', '16', '--from', '10000000'),
+  queries: {
+    ...vitest('over 30,000 random queries, by index and by scan', 'all', ['unit'], ...QUERY_FILES),
+    env: { ORRERY_PROPERTY_SEED: 'random', ORRERY_PROPERTY_RUNS: '12' },
+  },
   e2e: vitest('real processes and disks', 'full', ['e2e'], '--maxWorkers=3'),
   clients: clients('official clients', 'full', ['conformance', 'processes']),
   'older-sdk': clients('the older NoSQL client', 'full', ['older-sdk', 'one-process']),
   chaos: clients('real processes under random faults', 'full', ['chaos']),
+  'long-chaos': {
+    ...clients('ten minutes of random faults', 'all', ['chaos'], '--mode=chaos'),
+    isVerbose: true,
+  },
   console: vitest('the console in a browser', 'all', ['console']),
   memory: {
     ...script('1 GB and ten minutes of load within --memory', 'bench', '--', '--parts', 'memory'),

@@ -7,7 +7,13 @@ import { resolve } from 'node:path';
 import { builtCheckout } from './built-checkout.js';
 
 /** Node.js starts these itself, because their commands are shell scripts on some systems. */
-const SCRIPTS = { npm: process.env.npm_execpath, vitest: 'node_modules/vitest/vitest.mjs' };
+const TOOLS = {
+  biome: 'node_modules/@biomejs/biome/bin/biome',
+  knip: 'node_modules/knip/bin/knip.js',
+  tsc: 'node_modules/typescript/bin/tsc',
+  vitest: 'node_modules/vitest/vitest.mjs',
+};
+const SCRIPTS = { ...TOOLS, npm: process.env.npm_execpath };
 
 /** @param {import('./test-plan.js').Stage} stage @param {import('node:child_process').StdioOptions} stdio */
 export function spawnStage({ argv: [name, ...rest], cwd, env }, stdio) {
@@ -20,7 +26,7 @@ function commandOf({ argv, cwd, env = {} }) {
   return [
     ...(cwd === undefined ? [] : [`cd ${cwd} &&`]),
     ...Object.entries(env).map((pair) => pair.join('=')),
-    ...(argv[0] === 'vitest' ? ['npx'] : []),
+    ...(argv[0] in TOOLS ? ['npx'] : []),
     ...argv.map((word) => (word.includes(' ') ? `"${word}"` : word)),
   ].join(' ');
 }

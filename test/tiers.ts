@@ -1,6 +1,6 @@
 /**
  * The unit, end-to-end, conformance and simulation suites have two tiers. A file named `*.slow.test.ts` is in
- * the slow tier (`npm run test:slow`), any other in the quick tier (`npm test`). Without TEST_TIER, both run.
+ * the slow tier (`npm test slow`), any other in the quick tier (`npm test`). Without TEST_TIER, both run.
  * `TEST_TIER=full` selects the slow files that the gate leaves to `.ci/full`.
  */
 import { GATE_FILES } from './gate.mjs';

@@ -186,7 +186,7 @@ jobs:
           node-version: 26
           cache: npm
       - run: npm ci
-      - run: npm run test:coverage
+      - run: npx vitest run --project unit --coverage
       - uses: actions/upload-artifact@v4.6.2
         with:
           name: coverage

@@ -1,5 +1,5 @@
 # Runs a command on a Linux that has netem, for machines whose own has none: User-mode Linux, which is an
-# ordinary process and sees this machine's files. From the root, once `npm run test:chaos` has installed all:
+# ordinary process and sees this machine's files. From the root, once `.ci/full long-chaos` has installed all:
 #
 #   sh conformance/chaos/guest-kernel.sh npm run chaos --prefix conformance
 #

@@ -1,7 +1,7 @@
 /*
  * Property tests draw the same examples each time, so that a test run says something about the change and not
  * about luck. Each test states its full number of examples. `npm test` draws a quarter of them, and
- * `npm run test:long` all. To look further than that:
+ * `ORRERY_PROPERTY_RUNS=1` all. To look further than that:
  *
  *   ORRERY_PROPERTY_SEED=random ORRERY_PROPERTY_RUNS=100 npx vitest run --project unit src/merge
  */

@@ -1,4 +1,4 @@
-/** fold.wat, compiled by `npm run build:wasm`, in base64. Do not edit. */
+/** fold.wat, compiled by `node scripts/build-wasm.js`, in base64. Do not edit. */
 export const FOLD_WASM: string = `
 AGFzbQEAAAABDAFgCH9/f39/f39/AAMCAQAFAwEAAQcRAgZtZW1vcnkCAARmb2xkAAAKuQIBtgIBAX8gACACaiEIIAEgA2shAyAB
 IARrIQQgASAFayEFIAEgBmshBiABIAdrIQcDQCAAIAD9AAQAIAP9AAQA/VEgBP0ABAD9USAF/QAEACAG/QAEAP1RIAf9AAQA/VH9

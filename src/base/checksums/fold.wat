@@ -1,4 +1,4 @@
-;; The inner loop of crc-folding.ts, in WebAssembly SIMD. `npm run build:wasm` compiles it to fold-wasm.ts.
+;; The inner loop of crc-folding.ts, in WebAssembly SIMD. `node scripts/build-wasm.js` compiles it to fold-wasm.ts.
 (module
   (memory (export "memory") 1)
 

@@ -1,4 +1,4 @@
-/** search.wat, compiled by `npm run build:wasm`, in base64. Do not edit. */
+/** search.wat, compiled by `node scripts/build-wasm.js`, in base64. Do not edit. */
 export const SEARCH_WASM: string = `
 AGFzbQEAAAABGQNgBX9/f39/AGAFf39/f38Bf2ADf39/AX8DBAMAAQIFAwEAJQceAwZtZW1vcnkCAAZzZWFyY2gAAAhmaW5kTmFt
 ZQABCvwLA3wBAn8gASACQQJ0aiECIAAhBSABIQYDQCAFIAYoAgBqIQUgBkEEaiIGIAJJDQALIAVBIkHQAPwLACADQQAgBCACIAFr

@@ -1,4 +1,4 @@
-;; Finds the wanted members of JSON objects, in WebAssembly SIMD. `npm run build:wasm` compiles it to search-wasm.ts.
+;; Finds the wanted members of JSON objects, in WebAssembly SIMD. `node scripts/build-wasm.js` compiles it to search-wasm.ts.
 ;;
 ;; A block of 64 bytes becomes bit masks of its quotes, backslashes, brackets and commas. The masks tell which
 ;; bytes lie in strings (Langdale and Lemire, 2019), so the search visits only the brackets outside strings, and

@@ -1,4 +1,4 @@
-/** distance.wat, compiled by `npm run build:wasm`, in base64. Do not edit. */
+/** distance.wat, compiled by `node scripts/build-wasm.js`, in base64. Do not edit. */
 export const DISTANCE_WASM: string = `
 AGFzbQEAAAABEAJgBH9/f38BfGADf39/AX8DAwIAAQUDAQAAByEDBm1lbW9yeQIAB2NvbXBhcmUAAApkb3RPZkJ5dGVzAAEK4AIC
 +AECAX8EewNAIAJFBEAgAP1dAwD9XyEFIAD9XQMI/V8hBiAAQRBqIQAFIAD9XAIAIQUgAkEBRgR7IAX9hwEFIAX9iQEL/acBIQUg

@@ -1,4 +1,4 @@
-;; The inner loop of a vector search, in WebAssembly SIMD. `npm run build:wasm` compiles it to distance-wasm.ts.
+;; The inner loop of a vector search, in WebAssembly SIMD. `node scripts/build-wasm.js` compiles it to distance-wasm.ts.
 ;;
 ;; The probe, to which stored vectors are compared, lies at address 0 as doubles. Both vectors are padded with
 ;; zeros to a multiple of four elements. Sums are doubles, as in VectorDistance: single precision would

@@ -10,7 +10,7 @@ import { SCALES, type Scale, type Swarm } from '../workloads/swarm.ts';
 
 const SEEDS_MAX = 200;
 const CRASH = 'the process goes on';
-/** The seed that finds each fault, by the name of its test. `npm run sim:refresh` rewrites the file. */
+/** The seed that finds each fault, by the name of its test. `ORRERY_SIM_REFRESH` rewrites the file. */
 const KNOWN_SEEDS = new URL('known-seeds.json', import.meta.url);
 
 /** An invariant of the checkers, or the message of the product's own check that stops the region first. */
@@ -54,7 +54,7 @@ export function knownSeed(testName: string): number {
 
 function noteNewSeed(testName: string, seed: number): void {
   if (process.env.ORRERY_SIM_REFRESH !== '1') {
-    console.log(`The known seed of '${testName}' is stale. Run npm run sim:refresh to spare the search.`);
+    console.log(`The known seed of '${testName}' is stale. See test/simulation/README.md to renew it.`);
     return;
   }
   const entries = Object.entries({ ...readKnownSeeds(), [testName]: seed }).sort();

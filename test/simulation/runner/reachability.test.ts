@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
-import manifest from '../../../package.json' with { type: 'json' };
+import { PARTS } from '../../../scripts/test-plan.js';
 import { describeChecks, excusedTooOften, reachedTooSeldom } from './reachability.ts';
 
 test('the slow tier plays enough worlds to be held to what they must have met', () => {
-  const [, seeds] = /--seeds (\d+) --scale brief/.exec(manifest.scripts['test:sim-seeds']) ?? [];
+  const [, seeds] = /--seeds (\d+) --scale brief/.exec(PARTS.seeds.argv.join(' ')) ?? [];
   const missing = reachedTooSeldom(new Map([['account multi', 1_000]]), {
     seeds: Number(seeds),
     scale: 'brief',

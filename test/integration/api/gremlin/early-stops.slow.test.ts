@@ -42,7 +42,8 @@ async function measure(run, script) {
   const [scan, readMany] = [vi.spyOn(items, 'scan'), vi.spyOn(items, 'readMany')];
   readMany.mockImplementation(async (request) => {
     const result = await read(request);
-    return { ...result, version: result.version && `${result.version} ${measurement}` };
+    const renamed = (version) => ({ ...version, name: `${version.name} ${measurement}` });
+    return { ...result, versions: result.versions?.map(renamed) };
   });
   try {
     const result = await run(script);
