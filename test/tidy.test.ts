@@ -73,6 +73,13 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
   base: [],
 };
 
+/** The folders and top-level files of a module, from top to bottom. Type imports point downward too. */
+const INNER_ORDERS: Readonly<Record<string, string>> = {
+  partition: `index.ts host partition.ts checkpoint flush gc changes receive partition-interfaces.ts write
+    read partition-reader.ts replicated-partition.ts state partition-options.ts unique history stored ttl
+    dirty indexing cache codec`,
+};
+
 interface Ban {
   readonly text: RegExp;
   /** Modules (or paths below src) where the pattern is allowed; tests are exempt. */
@@ -286,6 +293,20 @@ describe('module dependencies', () => {
       }),
     );
     expect(wrong).toEqual([]);
+  });
+
+  test.each(Object.keys(INNER_ORDERS))('within %s, imports point down its order', (module) => {
+    const order = INNER_ORDERS[module].split(/\s+/);
+    const files = product.filter(({ path }) => moduleOf(path) === module);
+    const partOf = (path: string) => path.split('/')[2];
+    expect(order.toSorted()).toEqual([...new Set(files.map(({ path }) => partOf(path)))].sort());
+    const upward = files.flatMap(({ path, imports }) =>
+      imports
+        .filter(({ target }) => moduleOf(target ?? '') === module)
+        .filter(({ target }) => order.indexOf(partOf(target)) < order.indexOf(partOf(path)))
+        .map(({ target }) => `${path} -> ${target}`),
+    );
+    expect(upward).toEqual([]);
   });
 
   test('APIs do not import each other', () => {

@@ -1,52 +1,18 @@
 /**
- * The narrow interfaces through which writers and background jobs use a partition. Only the code that opens,
- * configures and ends partitions takes the class itself. See also `PartitionReader` and
+ * The narrow interfaces between a partition and its background jobs. Only the code that opens, configures and
+ * ends partitions takes the class itself. See also `PartitionReader`, `PartitionWriter` and
  * `ReplicatedPartition`.
  */
 
-import type { StoredPut } from '../merge/index.ts';
-import type { DirtyItems } from './cache/dirty-item.ts';
-import type { PartitionItems } from './cache/partition-items.ts';
-import type { ItemKey } from './codec/item-key.ts';
 import type { TwoPhaseRecord } from './codec/two-phase-record.ts';
-import type { StoredViews } from './flush/stored-views.ts';
+import type { DirtyItems } from './dirty/dirty-item.ts';
 import type { PartitionReader, ReadableItems } from './partition-reader.ts';
-import type { EarlierVersions } from './read/earlier-versions.ts';
-import type { UniqueKeyChanges } from './unique/key-changes.ts';
-import type { Decision, Intent, WriteOutcome } from './write/intent.ts';
-import type { LocalWrites } from './write/local-writes.ts';
+import type { EarlierVersions } from './state/earlier-versions.ts';
+import type { PartitionItems } from './state/partition-items.ts';
+import type { StoredViews } from './stored/stored-views.ts';
+import type { PartitionWriter } from './write/partition-writer.ts';
 import type { ReplayRules } from './write/replay-rules.ts';
 import type { Sequencer } from './write/sequencer.ts';
-
-/** For the writes that originate in this region. */
-export interface PartitionWriter extends PartitionReader {
-  readonly modelKeys: UniqueKeyChanges;
-  readonly replay: ReplayRules;
-  /**
-   * Atomically calls `decide` with the visible item and applies the intent that it returns. Resolves when the
-   * write is durable. An error from `decide` reaches the caller only once the state that it saw is durable.
-   */
-  write(
-    key: ItemKey,
-    decide: (visible: StoredPut | undefined) => Intent,
-    decision?: Decision,
-  ): Promise<WriteOutcome>;
-  readonly writes: Pick<
-    LocalWrites,
-    | 'begin'
-    | 'follow'
-    | 'commitPoint'
-    | 'admit'
-    | 'headOf'
-    | 'admitEntry'
-    | 'changeSteps'
-    | 'expire'
-    | 'reportVisibility'
-    | 'deleteKey'
-    | 'deleteHidden'
-  >;
-  readonly sequencer: Sequencer;
-}
 
 /** For the background jobs that maintain the store: flushing, compaction and garbage collection. */
 export interface FlushablePartition extends PartitionReader, Pick<PartitionWriter, 'writes'> {

@@ -7,9 +7,9 @@ import type { CooperativeScheduler } from '../runtime/index.ts';
 import type { Store } from '../store/index.ts';
 import type { PartitionCache } from './cache/item-cache.ts';
 import type { OnLoss } from './cache/losses.ts';
-import type { PartitionHistory } from './checkpoint/partition-history.ts';
 import type { Change } from './codec/entry.ts';
-import type { SplitLineage } from './host/split-lineage.ts';
+import type { PartitionHistory } from './history/partition-history.ts';
+import type { SplitLineage } from './history/split-lineage.ts';
 import type { VectorViewsOptions } from './indexing/vector-views.ts';
 import type { ExpiryOptions } from './ttl/expiry.ts';
 
@@ -51,7 +51,7 @@ export interface PartitionOptions extends ExpiryOptions {
   /** Yields to the event loop. */
   readonly turn: () => Promise<void>;
   readonly scheduler: Pick<CooperativeScheduler, 'beginBlocking'>;
-  /** A commit with at least this many changes runs in steps; see long-commit/long-commit.ts. */
+  /** A commit with at least this many changes runs in steps; see write/long-commit.ts. */
   readonly longCommitChanges: number;
   /**
    * Called before each local write, with the number of this region's writes so far. Throws to throttle the

@@ -1,24 +1,24 @@
 import type { DatabaseError } from '../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { Fence, StoredPut } from '../merge/index.ts';
-import type { DirtyItems } from './cache/dirty-item.ts';
-import type { HeldItem } from './cache/held-item.ts';
-import type { PartitionItems } from './cache/partition-items.ts';
-import type { PartitionHistory } from './checkpoint/partition-history.ts';
+import type { DeletedSpans } from './cache/deleted-spans.ts';
+import type { HeldItem } from './codec/held-item.ts';
 import type { ItemKey } from './codec/item-key.ts';
 import type { Position } from './codec/record.ts';
-import type { KeyDeletions } from './deletion/key-deletions.ts';
-import type { StoredViews } from './flush/stored-views.ts';
-import type { PartitionIndexes } from './indexing/partition-indexes.ts';
-import type { DeletedSpans } from './read/deleted-spans.ts';
-import type { EarlierVersions } from './read/earlier-versions.ts';
-import type { RecentChanges } from './read/recent-changes.ts';
+import type { DirtyItems } from './dirty/dirty-item.ts';
+import type { PartitionHistory } from './history/partition-history.ts';
 import type { ReplicatedPartition } from './replicated-partition.ts';
+import type { AppliedPosition } from './state/applied-position.ts';
+import type { DurableLog } from './state/durable-log.ts';
+import type { EarlierVersions } from './state/earlier-versions.ts';
+import type { KeyDeletions } from './state/key-deletions.ts';
+import type { PartitionIndexes } from './state/partition-indexes.ts';
+import type { PartitionItems } from './state/partition-items.ts';
+import type { PreparedParts } from './state/prepared-parts.ts';
+import type { RecentChanges } from './state/recent-changes.ts';
+import type { RetryTable } from './state/retry-table.ts';
+import type { StoredViews } from './stored/stored-views.ts';
 import type { ExpiryRule } from './ttl/expiry.ts';
-import type { PreparedParts } from './two-phase/prepared-parts.ts';
-import type { AppliedPosition } from './write/applied-position.ts';
-import type { DurableLog } from './write/durable-log.ts';
-import type { RetryTable } from './write/retry-table.ts';
 
 export interface ReadableItems
   extends Readonly<

@@ -11,8 +11,8 @@ import { allRange, compileIndexingPolicy, equalRange, pathId } from '../index/in
 import { type Log, openFileLog } from '../log/index.ts';
 import { createNodeDisk, createNodeRuntime } from '../runtime/index.ts';
 import type { Store } from '../store/index.ts';
-import { parseBody } from './cache/dirty-item.ts';
 import { itemKey } from './codec/item-key.ts';
+import { parseBody } from './dirty/dirty-item.ts';
 import { PartitionHost } from './host/partition-host.ts';
 import type { Partition } from './partition.ts';
 import type { Intent } from './write/intent.ts';

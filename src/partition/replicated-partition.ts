@@ -1,6 +1,6 @@
 import type { Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
-import type { PreparedParts } from './two-phase/prepared-parts.ts';
+import type { PreparedParts } from './state/prepared-parts.ts';
 
 /** Replication's interface to a physical partition: a durable sequence of entries with a version vector. */
 export interface ReplicatedPartition {

@@ -3,11 +3,11 @@ import { expect, test } from 'vitest';
 import { hashText } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import type { StoreSnapshot } from '../../store/index.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import { trailingNumber } from '../codec/store-key.ts';
 import { encodeDocument, StoredDocument } from '../codec/stored-document.ts';
+import { DirtyItems } from '../dirty/dirty-item.ts';
 import { DocumentLoader } from '../read/document-loader.ts';
-import { DirtyItems } from './dirty-item.ts';
-import type { HeldItem } from './held-item.ts';
 import { ItemCache } from './item-cache.ts';
 import { settledItem } from './packed-item.ts';
 

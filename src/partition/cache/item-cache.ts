@@ -7,32 +7,15 @@
  * Queries read snapshots, so each cached document records how many flushes had begun when it was read.
  */
 import { fmix32, hashText, type TextSpan, unsharedBytes, WeightedCache } from '../../base/index.ts';
-import {
-  bytesOfSteps,
-  type Incarnation,
-  isMerged,
-  registerOf,
-  type StoredPut,
-  visiblePut,
-} from '../../merge/index.ts';
+import { bytesOfSteps, type Incarnation, isMerged, registerOf } from '../../merge/index.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { encodeDocument, lendDocument, StoredDocument } from '../codec/stored-document.ts';
 import { DocumentCache } from './document-cache.ts';
-import type { HeldItem } from './held-item.ts';
 import { HintTable } from './hint-table.ts';
 import { KeyList } from './key-list.ts';
 import { KeyLists } from './key-lists.ts';
 import { PackedItems, settledItem, settledPut } from './packed-item.ts';
-
-/** Whether the item is hidden only because other items have won its unique values: see unique-index.ts. */
-export function isSuppressed({ visible, state }: Pick<HeldItem, 'visible' | 'state'>): boolean {
-  return visible === undefined && state.siblings.length > 0;
-}
-
-/** The item's visible version, or the one that would be visible if the item were not suppressed. */
-export function candidateOf(item: HeldItem | undefined): StoredPut | undefined {
-  return item === undefined ? undefined : (item.visible ?? visiblePut(item.state));
-}
 
 /** The memory that a decoded item takes in addition to its bodies, in bytes. */
 const OVERHEAD_BYTES = 400;

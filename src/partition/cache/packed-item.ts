@@ -1,9 +1,9 @@
 import { ByteReader, ByteSlabs, ByteWriter } from '../../base/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { encodePutHead, type Incarnation, isSettled, type StoredPut } from '../../merge/index.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { readPut } from '../codec/put-record.ts';
-import type { HeldItem } from './held-item.ts';
 
 /** An item stays unpacked if fewer than this many fit a slab: it would waste slab space, and save little. */
 const PACKED_SHARE = 8;

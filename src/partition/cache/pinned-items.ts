@@ -1,5 +1,5 @@
+import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { HeldItem } from './held-item.ts';
 
 /** Looks up items, and keeps them in memory until `release`. */
 export interface Pins {

@@ -26,15 +26,14 @@ import {
 } from '../../merge/index.ts';
 import { assignedPaths } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf } from '../cache/item-cache.ts';
 import { type Change, decodeEntry, type Entry, type EntryHead, peekDot } from '../codec/entry.ts';
+import { candidateOf, type HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
-import { holds } from '../host/split-lineage.ts';
+import { holds } from '../history/split-lineage.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import { isWholeItem, needsWholeReport } from '../state/contested-items.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
-import { isWholeItem, needsWholeReport } from './contested-items.ts';
 import { findCrossed, type LateUpdate } from './crossed-updates.ts';
 import { glance, isAhead } from './newest-versions.ts';
 import {

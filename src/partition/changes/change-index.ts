@@ -13,15 +13,15 @@ import type { Dot, HybridTime, Origin, VersionVector } from '../../causality/ind
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import { type ItemOperation, keptEtagOf } from '../../merge/index.ts';
 import { type Store, type StoreBatch, type StoreSnapshot, scanBatches } from '../../store/index.ts';
-import { candidateOf } from '../cache/item-cache.ts';
-import type { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import { decodeEntry, entrySteps, peekEntry } from '../codec/entry.ts';
+import { candidateOf } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { boundKey, keyText, kindEnd, textKey } from '../codec/store-key.ts';
-import { isLargeEntry } from '../look-ahead/received-entries.ts';
+import type { Checkpoint } from '../history/checkpoint-file.ts';
+import type { PartitionLog } from '../history/partition-log.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { itemOf, loadItem } from '../read/item-loader.ts';
-import type { PartitionLog } from '../write/partition-log.ts';
+import { isLargeEntry } from '../receive/received-entries.ts';
+import { itemOf, loadItem } from '../stored/item-loader.ts';
 import { IndexedItem } from './indexed-item.ts';
 
 const Section = { mark: 0, item: 1, write: 2, deleted: 3, end: 4 } as const;

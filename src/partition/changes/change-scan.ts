@@ -9,8 +9,8 @@ import { StepCounter } from '../../base/index.ts';
 import type { HybridTime, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
-import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type EntryHead, peekEntry } from '../codec/entry.ts';
+import type { LogBase } from '../history/partition-history.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { readRetained } from './write-search.ts';
 

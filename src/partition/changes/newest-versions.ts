@@ -15,14 +15,13 @@ import type { Lsn } from '../../log/index.ts';
 import { etagOf, keptEtagOf, type StoredPut } from '../../merge/index.ts';
 import { dotOfEtag, timeOfEtag } from '../../resource/index.ts';
 import type { Store } from '../../store/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf } from '../cache/item-cache.ts';
-import type { LogBase } from '../checkpoint/partition-history.ts';
 import { type Change, decodeEntry, type EntryHead, itemKeysIn } from '../codec/entry.ts';
+import { candidateOf, type HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import { holds } from '../host/split-lineage.ts';
+import type { LogBase } from '../history/partition-history.ts';
+import { holds } from '../history/split-lineage.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { loadItem } from '../read/item-loader.ts';
+import { loadItem } from '../stored/item-loader.ts';
 import { indexedWrites } from './change-index.ts';
 import { type ChangeScan, type ChangesRequest, type Scanned, scanChanges } from './change-scan.ts';
 

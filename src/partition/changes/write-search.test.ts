@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import '../../../test/kit/properties.ts';
 import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 import { encodeEntry } from '../codec/entry.ts';
-import { DurableLog } from '../write/durable-log.ts';
+import { DurableLog } from '../state/durable-log.ts';
 import { lsnOf } from './write-search.ts';
 
 /** A region's log, and how often it was read. */

@@ -2,7 +2,7 @@ import type { Dot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { peekEntry } from '../codec/entry.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { LsnRange } from './positions.ts';
+import type { LsnRange } from '../state/positions.ts';
 
 type Searched = Pick<PartitionReader, 'read' | 'durable' | 'vector'>;
 

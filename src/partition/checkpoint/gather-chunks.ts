@@ -2,8 +2,8 @@
 import { ByteWriter, compareBytes } from '../../base/index.ts';
 import { BLOCKING_COMPRESSION, type JobOrder } from '../../runtime/index.ts';
 import { type KeyRange, runScanJob, type StoreSnapshot, scanJob } from '../../store/index.ts';
-import { type PackedChunk, PREFIX_BYTES } from './checkpoint-file.ts';
-import { PLAIN, packChunk } from './chunk-packing.ts';
+import { type PackedChunk, PREFIX_BYTES } from '../history/checkpoint-file.ts';
+import { PLAIN, packChunk } from '../history/chunk-packing.ts';
 
 const CHUNK_BYTES = 512 << 10;
 /** A job ends at either limit. Each opens the store's files anew, and its result is held in memory. */

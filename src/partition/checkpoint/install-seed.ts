@@ -14,10 +14,10 @@ import {
 } from '../../log/index.ts';
 import { peekEntry } from '../codec/entry.ts';
 import { START } from '../codec/record.ts';
-import type { PartitionLog } from '../write/partition-log.ts';
-import { type CheckpointCatalog, renamedCheckpoint } from './checkpoint-catalog.ts';
-import type { Checkpoint } from './checkpoint-file.ts';
-import type { PartitionHistory } from './partition-history.ts';
+import { type CheckpointCatalog, renamedCheckpoint } from '../history/checkpoint-catalog.ts';
+import type { Checkpoint } from '../history/checkpoint-file.ts';
+import type { PartitionHistory } from '../history/partition-history.ts';
+import type { PartitionLog } from '../history/partition-log.ts';
 
 /**
  * Installs a seed of `log`, which is the partition's own or an ancestor's, or deletes a seed that does not

@@ -19,12 +19,12 @@ import {
   trailingNumber,
 } from '../codec/store-key.ts';
 import { addPostings, RUN_POSTINGS, writeRun } from '../flush/view-writes.ts';
-import { holds } from '../host/split-lineage.ts';
-import { clearViews, invalidPosition } from '../host/stored-partitions.ts';
+import type { LoadListener } from '../history/checkpoint-catalog.ts';
+import type { Checkpoint, StoreRecord } from '../history/checkpoint-file.ts';
+import { holds } from '../history/split-lineage.ts';
 import { encodeManifest, type IndexRun } from '../indexing/index-runs.ts';
 import { writeCodes } from '../indexing/stored-vectors.ts';
-import type { LoadListener } from './checkpoint-catalog.ts';
-import type { Checkpoint, StoreRecord } from './checkpoint-file.ts';
+import { clearViews, invalidPosition } from '../stored/stored-partitions.ts';
 
 /** The partition that a checkpoint is loaded into. */
 export interface LoadTarget {

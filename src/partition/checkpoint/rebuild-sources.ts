@@ -1,7 +1,7 @@
 /** Proves that a partition's views can be rebuilt, before any of them is cleared. */
 import { LogDamagedError } from '../../log/index.ts';
-import type { Checkpoint } from './checkpoint-file.ts';
-import type { PartitionHistory } from './partition-history.ts';
+import type { Checkpoint } from '../history/checkpoint-file.ts';
+import type { PartitionHistory } from '../history/partition-history.ts';
 
 /** The store has no usable views of a partition, and nothing to rebuild them from. */
 export class ViewsLostError extends LogDamagedError {

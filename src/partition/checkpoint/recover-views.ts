@@ -7,12 +7,12 @@ import { LogDamagedError } from '../../log/index.ts';
 import { indexedLsn } from '../changes/change-index.ts';
 import { decodePosition, type Position, START } from '../codec/record.ts';
 import { positionKey } from '../codec/store-key.ts';
-import { clearViews, storedLsn } from '../host/stored-partitions.ts';
-import type { CheckpointCatalog } from './checkpoint-catalog.ts';
-import type { Checkpoint } from './checkpoint-file.ts';
+import type { CheckpointCatalog } from '../history/checkpoint-catalog.ts';
+import type { Checkpoint } from '../history/checkpoint-file.ts';
+import type { PartitionHistory } from '../history/partition-history.ts';
+import { clearViews, storedLsn } from '../stored/stored-partitions.ts';
 import { installSeed } from './install-seed.ts';
 import { type LoadTarget, loadCheckpoint } from './load-checkpoint.ts';
-import type { PartitionHistory } from './partition-history.ts';
 import { ViewsLostError } from './rebuild-sources.ts';
 
 /**

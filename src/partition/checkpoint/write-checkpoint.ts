@@ -11,11 +11,11 @@ import {
   positionKey,
   STORE_FORMAT,
 } from '../codec/store-key.ts';
-import { decodeHorizon } from '../gc/horizon.ts';
+import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from '../history/checkpoint-catalog.ts';
+import { type PackedChunk, writeCheckpointFile } from '../history/checkpoint-file.ts';
+import type { PartitionLog } from '../history/partition-log.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { PartitionLog } from '../write/partition-log.ts';
-import { type CheckpointCatalog, checkpointName, renamedCheckpoint } from './checkpoint-catalog.ts';
-import { type PackedChunk, writeCheckpointFile } from './checkpoint-file.ts';
+import { decodeHorizon } from '../stored/horizon.ts';
 import { gatherChunks } from './gather-chunks.ts';
 
 export interface CheckpointRequest {

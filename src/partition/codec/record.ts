@@ -12,8 +12,7 @@ import {
   isSettled,
   type StoredPut,
 } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { isSuppressed } from '../cache/item-cache.ts';
+import { type HeldItem, isSuppressed } from './held-item.ts';
 import type { ItemKey } from './item-key.ts';
 import { decodeOtherParts, encodeOtherParts, type OtherPart } from './joint-record.ts';
 import { decodeKeyDeletions, encodeKeyDeletions, type KeyDeletionRecord } from './key-deletion-record.ts';

@@ -32,7 +32,7 @@ export interface RetryRecord extends RetryKey {
   readonly result: Uint8Array;
   /**
    * The incarnations that the entry begins. Set from cluster version 3 on, if another region may execute the
-   * statement too; all regions then track such a repeat (write/open-repeats.ts).
+   * statement too; all regions then track such a repeat (state/open-repeats.ts).
    */
   readonly created?: readonly number[] | undefined;
 }

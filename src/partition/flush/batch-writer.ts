@@ -3,7 +3,6 @@ import { isDeepStrictEqual } from 'node:util';
 import { finishInTurns } from '../../base/index.ts';
 import { type Indexer, PostingGatherer } from '../../index/index.ts';
 import type { Store, StoreBatch } from '../../store/index.ts';
-import type { DirtyItem } from '../cache/dirty-item.ts';
 import { encodePosition, encodeVector, type Position } from '../codec/record.ts';
 import {
   checkpointKey,
@@ -13,15 +12,17 @@ import {
   partitionBounds,
   positionKey,
 } from '../codec/store-key.ts';
-import { encodeHorizon, type Horizon } from '../gc/horizon.ts';
+import type { DirtyItem } from '../dirty/dirty-item.ts';
 import { listChanged } from '../indexing/graph-directory.ts';
-import { convertSome, indexerOf, indexersByNumber } from '../indexing/index-conversion.ts';
 import { encodeManifest, type IndexRules, type IndexRun } from '../indexing/index-runs.ts';
+import { indexerOf, indexersByNumber } from '../indexing/mixed-rules.ts';
 import { type SavedGraph, writeGraph } from '../indexing/stored-vectors.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
-import { LinkChanges } from '../read/inherited-links.ts';
-import type { RetryChanges } from '../write/retry-table.ts';
-import { type ClaimChanges, writeClaims } from '../write/unique-index.ts';
+import type { RetryChanges } from '../state/retry-table.ts';
+import { encodeHorizon, type Horizon } from '../stored/horizon.ts';
+import { LinkChanges } from '../stored/inherited-links.ts';
+import { type ClaimChanges, writeClaims } from '../unique/unique-index.ts';
+import { convertSome } from './index-conversion.ts';
 import { isLarge, postingSteps, RUN_POSTINGS, writePostings, writeRun, writeViews } from './view-writes.ts';
 
 type Turn = () => Promise<void>;

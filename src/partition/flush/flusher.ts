@@ -12,11 +12,11 @@ import { CLAIM_AWAITED, type CooperativeScheduler, PacedGate, type Runtime } fro
 import type { Store } from '../../store/index.ts';
 import type { Position } from '../codec/record.ts';
 import type { GarbageCollector } from '../gc/garbage-collector.ts';
-import type { IndexCompactor } from '../indexing/index-compactor.ts';
-import { needsConversion } from '../indexing/index-conversion.ts';
 import type { DirtyKind, FlushablePartition } from '../partition-interfaces.ts';
 import { unfinishedIn } from '../partition-reader.ts';
 import { BatchWriter, type FlushBatch, takeBatch } from './batch-writer.ts';
+import type { IndexCompactor } from './index-compactor.ts';
+import { needsConversion } from './index-conversion.ts';
 import { Overdraft } from './overdraft.ts';
 import { WritePace } from './write-pace.ts';
 

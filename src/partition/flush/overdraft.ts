@@ -1,4 +1,4 @@
-import type { AppliedPosition, UnfinishedCommit } from '../write/applied-position.ts';
+import type { AppliedPosition, UnfinishedCommit } from '../state/applied-position.ts';
 
 /** One commit counts for at most this share of the flush backlog's limit. That bounds their number too. */
 const COMMIT_SHARE_MAX = 1 / 3;

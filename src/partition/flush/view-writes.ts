@@ -10,15 +10,15 @@ import {
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Incarnation, isEmpty, isSettled, type StoredPut } from '../../merge/index.ts';
 import type { StoreBatch } from '../../store/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import { epkOf } from '../codec/item-key.ts';
 import { encodeState } from '../codec/record.ts';
 import { blockKey, documentKey, fencesKey, stateKey, unsettledKey } from '../codec/store-key.ts';
 import { lendDocument } from '../codec/stored-document.ts';
-import { encodeLeftovers, leftoversOf } from '../gc/leftovers.ts';
 import { ALL_TERM, type IndexRun, keyTerm, newRun, unindexedTerm } from '../indexing/index-runs.ts';
 import { deleteCodes, writeCodes } from '../indexing/stored-vectors.ts';
-import type { LinkChanges } from '../read/inherited-links.ts';
+import type { LinkChanges } from '../stored/inherited-links.ts';
+import { encodeLeftovers, leftoversOf } from '../stored/leftovers.ts';
 import { type ExpiryBasis, writeExpiry } from '../ttl/expiry.ts';
 
 /**

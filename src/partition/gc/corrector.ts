@@ -20,13 +20,12 @@ import {
   type Repeat,
   revise,
 } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf } from '../cache/item-cache.ts';
+import { candidateOf, type HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
+import { isPresumed } from '../state/open-repeats.ts';
 import { duplicatesOf, hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import { hiddenVersion, reversalOf, rivalsOf } from '../unique/lost-values.ts';
-import { isPresumed } from '../write/open-repeats.ts';
 import { logRevision } from '../write/revision-writes.ts';
 
 /** No region has this origin, so `isOurs` gives it to the first region. */

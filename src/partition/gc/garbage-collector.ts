@@ -20,15 +20,15 @@ import type { Store } from '../../store/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { documentKey } from '../codec/store-key.ts';
-import { sweepDeletions } from '../deletion/sweep.ts';
-import { isLargeItem, LargeMerges } from '../look-ahead/large-merges.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
+import { isLargeItem, LargeMerges } from '../receive/large-merges.ts';
+import type { Horizon } from '../stored/horizon.ts';
+import type { Leftovers } from '../stored/leftovers.ts';
+import { storedLeftovers } from '../stored/unsettled-items.ts';
 import { isLostForGood } from '../write/cascaded-deletes.ts';
 import { compactHistories } from '../write/rewrites.ts';
 import { Corrector, NO_ORIGIN } from './corrector.ts';
-import type { Horizon } from './horizon.ts';
-import type { Leftovers } from './leftovers.ts';
-import { storedLeftovers } from './unsettled-items.ts';
+import { sweepDeletions } from './sweep.ts';
 
 /** How many expired items are examined in one batch. */
 const EXPIRIES_MAX = 5000;

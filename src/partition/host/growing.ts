@@ -2,8 +2,8 @@
 
 import { ObjectOutageError } from '../../log/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
+import type { PartitionLog } from '../history/partition-log.ts';
 import type { Partition } from '../partition.ts';
-import type { PartitionLog } from '../write/partition-log.ts';
 
 const RETRY_MS = 1_000;
 

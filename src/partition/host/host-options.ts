@@ -5,12 +5,12 @@ import type { Interpreters, ModelUniqueKey, UniqueKeys } from '../../resource/in
 import type { Runtime } from '../../runtime/index.ts';
 import type { Store } from '../../store/index.ts';
 import type { OnLoss } from '../cache/losses.ts';
-import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
 import type { Change } from '../codec/entry.ts';
 import type { GarbageCollectorOptions } from '../gc/garbage-collector.ts';
+import type { CheckpointCatalog } from '../history/checkpoint-catalog.ts';
+import type { SplitLineage } from '../history/split-lineage.ts';
 import type { AccountFences } from '../partition-options.ts';
 import type { ExpiryOptions } from '../ttl/expiry.ts';
-import type { SplitLineage } from './split-lineage.ts';
 
 export interface PartitionHostOptions
   extends Pick<GarbageCollectorOptions, 'mayExpire'>,

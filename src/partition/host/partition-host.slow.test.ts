@@ -8,10 +8,10 @@ import { createNodeRuntime, sleep } from '../../runtime/index.ts';
 import type { QuerySource } from '../../scan/index.ts';
 import type { Store } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
-import { conversionPercent } from '../indexing/index-conversion.ts';
+import { conversionPercent } from '../flush/index-conversion.ts';
+import { clearViews, storedPartitions } from '../stored/stored-partitions.ts';
 import type { Intent } from '../write/intent.ts';
 import type { SplitChild } from './host-options.ts';
-import { clearViews, storedPartitions } from './stored-partitions.ts';
 
 const real = createNodeRuntime();
 const key = (id: string) => itemKey('0A', id);

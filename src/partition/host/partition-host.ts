@@ -7,22 +7,22 @@ import { type ItemVersions, readVersions } from '../changes/all-versions.ts';
 import type { ChangesRequest } from '../changes/change-scan.ts';
 import { type ChangedItems, readNewest } from '../changes/newest-versions.ts';
 import { stateKey } from '../codec/store-key.ts';
-import { highestNumbers } from '../deletion/key-numbers.ts';
 import type { Partition } from '../partition.ts';
 import type { FlushablePartition } from '../partition-interfaces.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { EarlierVersions } from '../read/earlier-versions.ts';
+import { highestNumbers } from '../read/key-numbers.ts';
 import { type KeyScan, scanKeys } from '../read/key-scan.ts';
 import type { KeyedText } from '../read/listed-scan.ts';
 import { keyListing, openSource, type SourceView } from '../read/partition-source.ts';
+import { receiveTogether } from '../receive/receive.ts';
 import type { OpenedListener, PartitionTable, ReplicatedPartition } from '../replicated-partition.ts';
-import type { ShardParts } from '../two-phase/shard-parts.ts';
-import { receiveTogether } from '../write/receive.ts';
+import type { EarlierVersions } from '../state/earlier-versions.ts';
 import { rollBackAll } from '../write/rollback.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 import { OpenPartitions } from './open-partitions.ts';
 import { PartitionLifecycle } from './partition-lifecycle.ts';
 import type { Repairs } from './repairs.ts';
+import type { ShardParts } from './shard-parts.ts';
 import {
   awaitRoom,
   backpressureOf,

@@ -10,16 +10,16 @@ import type { PartitionNumber } from '../../log/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import { DamagedRangeError, StoreFailedError } from '../../store/index.ts';
 import { ViewsLostError } from '../checkpoint/rebuild-sources.ts';
-import { needsConversion } from '../indexing/index-conversion.ts';
+import { needsConversion } from '../flush/index-conversion.ts';
 import type { Partition } from '../partition.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { followTtl } from '../ttl/follow-ttl.ts';
+import { clearViews, storedPartitions } from '../stored/stored-partitions.ts';
 import { rollBackAll } from '../write/rollback.ts';
+import { followTtl } from './follow-ttl.ts';
 import { catchUp, type Growing, type HistoryWork, throughOutages } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import type { OpenPartitions } from './open-partitions.ts';
 import { BACKGROUND_SHARE, loadPartition, type SharedResources } from './shared-resources.ts';
-import { clearViews, storedPartitions } from './stored-partitions.ts';
 
 /** Log bytes that a split child applies between two yields: a few milliseconds of work. */
 const GROWING_CHUNK_BYTES = 32 << 10;

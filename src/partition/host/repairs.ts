@@ -11,9 +11,9 @@
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Cancel, damageMessage } from '../../runtime/index.ts';
 import { DamagedRangeError, overlaps, type StoreDamage } from '../../store/index.ts';
-import type { PartitionHistory } from '../checkpoint/partition-history.ts';
 import { rebuildObstacle } from '../checkpoint/rebuild-sources.ts';
 import { partitionBounds } from '../codec/store-key.ts';
+import type { PartitionHistory } from '../history/partition-history.ts';
 import type { PartitionHostOptions, PartitionRules } from './host-options.ts';
 
 /** A request waits this long for the repair of its partition. Small ones take less. */

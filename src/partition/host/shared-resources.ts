@@ -4,22 +4,22 @@ import type { PartitionNumber } from '../../log/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import { DamagedRangeError } from '../../store/index.ts';
 import { ItemCache } from '../cache/item-cache.ts';
-import { PartitionHistory } from '../checkpoint/partition-history.ts';
 import { recoverViews } from '../checkpoint/recover-views.ts';
 import { Flusher } from '../flush/flusher.ts';
+import { IndexCompactor } from '../flush/index-compactor.ts';
 import { GarbageCollector } from '../gc/garbage-collector.ts';
-import { IndexCompactor } from '../indexing/index-compactor.ts';
+import { PartitionHistory } from '../history/partition-history.ts';
+import { PartitionLog } from '../history/partition-log.ts';
 import { VectorMemory } from '../indexing/vector-memory.ts';
 import { Partition } from '../partition.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { EarlierVersions } from '../read/earlier-versions.ts';
 import type { SourceDependencies } from '../read/partition-source.ts';
-import { hasExpiryIndex, storedExpiryBasis } from '../ttl/expiry-index.ts';
-import { ShardParts } from '../two-phase/shard-parts.ts';
-import { PartitionLog } from '../write/partition-log.ts';
+import { EarlierVersions } from '../state/earlier-versions.ts';
+import { hasExpiryIndex, storedExpiryBasis } from './expiry-index.ts';
 import { type Growing, once } from './growing.ts';
 import type { PartitionHostOptions, PartitionRules, SplitChild } from './host-options.ts';
 import { Repairs } from './repairs.ts';
+import { ShardParts } from './shard-parts.ts';
 
 /** The share of the flush backlog that background work may use; the rest is kept for client writes. */
 export const BACKGROUND_SHARE = 0.25;

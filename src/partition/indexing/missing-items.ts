@@ -6,9 +6,9 @@
 import { sortNumbersInTurns } from '../../base/index.ts';
 import type { TermRange } from '../../index/index.ts';
 import { type ItemNumber, type NumberCursor, rankOf } from '../../scan/index.ts';
-import type { Passing } from '../read/source-cursors.ts';
 import type { IndexReader, RunPostings } from './index-reader.ts';
 import { ALL_RANGE } from './index-runs.ts';
+import type { Passing } from './source-cursors.ts';
 
 const NUMBERS_PER_TURN = 4_096;
 

@@ -5,7 +5,7 @@ import { compileIndexingPolicy, VectorCodec, VectorIndex, vectorScore } from '..
 import { scanBatches } from '../../store/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { boundKey, codeKey, kindEnd } from '../codec/store-key.ts';
-import { needsConversion } from './index-conversion.ts';
+import { needsConversion } from '../flush/index-conversion.ts';
 
 const [NUMBER, DIMENSIONS] = [3, 128];
 const POLICY = { indexingMode: 'consistent', includedPaths: [{ path: '/id/?' }], excludedPaths: [] };

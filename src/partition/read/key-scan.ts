@@ -3,16 +3,16 @@ import { asBuffer } from '../../base/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import { compareStrings } from '../../scan/index.ts';
 import type { Store, StoreCursor } from '../../store/index.ts';
-import type { DirtyItem } from '../cache/dirty-item.ts';
 import { type KeyRange, type ListedKey, MAY_BE_DIRTY } from '../cache/key-list.ts';
 import type { ListedRange } from '../cache/key-lists.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { settledNumber } from '../codec/record.ts';
 import { keyText, stateKey } from '../codec/store-key.ts';
-import { endedBy } from '../deletion/key-deletions.ts';
+import type { DirtyItem } from '../dirty/dirty-item.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import { endedBy } from '../state/key-deletions.ts';
+import { loadItem } from '../stored/item-loader.ts';
 import { DocumentLoader } from './document-loader.ts';
-import { loadItem } from './item-loader.ts';
 import { type KeyedText, type LogicalPage, readListed } from './listed-scan.ts';
 
 export interface KeyScan {

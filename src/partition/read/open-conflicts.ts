@@ -2,7 +2,7 @@ import { type Dot, sameDot } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { conflictsOf, EMPTY_ITEM, isOlderItem, type Loser, registerOf } from '../../merge/index.ts';
 import type { EffectivePartitionKey } from '../../resource/index.ts';
-import { isSuppressed } from '../cache/item-cache.ts';
+import { isSuppressed } from '../codec/held-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import type { PartitionReader } from '../partition-reader.ts';
 import { duplicatesOf } from '../unique/duplicates.ts';

@@ -23,21 +23,20 @@ import type {
 import type { Store, StoreSnapshot } from '../../store/index.ts';
 import { documentKey, kindEnd, trailingNumber } from '../codec/store-key.ts';
 import { StoredDocument } from '../codec/stored-document.ts';
-import { endedBy } from '../deletion/key-deletions.ts';
-import { type KeyListing, listNumbers } from '../deletion/key-numbers.ts';
-import { commonCoverage } from '../indexing/index-conversion.ts';
+import type { UnstoredItem } from '../dirty/unstored-item.ts';
 import type { BlockCache } from '../indexing/index-reader.ts';
 import { ALL_RANGE, keyBound } from '../indexing/index-runs.ts';
+import { commonCoverage } from '../indexing/mixed-rules.ts';
+import { ConvertedCursor } from '../indexing/source-cursors.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { TransactionOverlay } from '../write/transaction.ts';
+import { endedBy } from '../state/key-deletions.ts';
 import { DocumentLoader } from './document-loader.ts';
 import { FullScan } from './full-scan.ts';
+import { type KeyListing, listNumbers } from './key-numbers.ts';
 import { SnapshotIndex, termRange } from './snapshot-index.ts';
 import { SnapshotOverlays } from './snapshot-overlays.ts';
 import { SnapshotVectors } from './snapshot-vectors.ts';
-import { ConvertedCursor } from './source-cursors.ts';
-import { transactionOverlays } from './transaction-overlays.ts';
-import type { UnstoredItem } from './unstored-item.ts';
+import { type TransactionOverlay, transactionOverlays } from './transaction-overlays.ts';
 
 /** The most items that a scan of numbers keeps for the load that is likely to follow. */
 const MET_MAX = 1024;

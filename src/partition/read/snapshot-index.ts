@@ -25,8 +25,7 @@ import {
 } from '../indexing/index-runs.ts';
 import type { IndexUses } from '../indexing/index-uses.ts';
 import { MissingItems } from '../indexing/missing-items.ts';
-import type { IndexState } from './range-starts.ts';
-import type { SnapshotOverlays } from './snapshot-overlays.ts';
+import type { IndexState } from '../indexing/range-starts.ts';
 import {
   compareNumbers,
   countOf,
@@ -42,7 +41,8 @@ import {
   storedKeyed,
   type TermPosting,
   unstoredKeyed,
-} from './source-cursors.ts';
+} from '../indexing/source-cursors.ts';
+import type { SnapshotOverlays } from './snapshot-overlays.ts';
 
 const UNDEFINED = typeRange('undefined').from;
 const ALL_ITEMS = { path: ALL_TERM, ...ALL_RANGE };

@@ -3,9 +3,10 @@
  * transaction adds its own. Each hides the outdated numbers in the store and in the overlays below it.
  */
 import type { ItemNumber } from '../../scan/index.ts';
-import type { PostingsReader, PostingsScan } from '../indexing/memory-postings.ts';
-import type { NumberSet } from './number-set.ts';
-import type { OverlaySnapshot } from './overlay.ts';
+import type { PostingsReader, PostingsScan } from '../dirty/memory-postings.ts';
+import type { OverlaySnapshot } from '../dirty/overlay.ts';
+import type { UnstoredItem } from '../dirty/unstored-item.ts';
+import type { NumberSet } from '../indexing/number-set.ts';
 import {
   type Cursor,
   compareNumbers,
@@ -14,8 +15,7 @@ import {
   MergedCursor,
   NO_VALUES,
   type TermPosting,
-} from './source-cursors.ts';
-import type { UnstoredItem } from './unstored-item.ts';
+} from '../indexing/source-cursors.ts';
 
 export interface OverlayParts extends Pick<PostingsReader, 'turn' | 'onIndexing'> {
   readonly dirty: OverlaySnapshot;

@@ -4,12 +4,12 @@ import type { HybridTime } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { StoredPut } from '../../merge/index.ts';
 import { DamagedRangeError, type LooseRuns, overlaps, type Store, scanBatches } from '../../store/index.ts';
-import type { CheckpointCatalog } from '../checkpoint/checkpoint-catalog.ts';
-import { Checkpoint } from '../checkpoint/checkpoint-file.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { decodeDocument } from '../codec/record.ts';
 import { boundKey, kindEnd, kindOf, positionKey, trailingNumber } from '../codec/store-key.ts';
-import { lsnIn } from '../host/stored-partitions.ts';
+import type { CheckpointCatalog } from '../history/checkpoint-catalog.ts';
+import { Checkpoint } from '../history/checkpoint-file.ts';
+import { lsnIn } from '../stored/stored-partitions.ts';
 
 export interface StoredDocument {
   readonly key: ItemKey;

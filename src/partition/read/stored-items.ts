@@ -8,12 +8,12 @@
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Fence, isOlderItem, type StoredPut } from '../../merge/index.ts';
 import { type Store, scanBatches } from '../../store/index.ts';
-import { candidateOf } from '../cache/item-cache.ts';
+import { candidateOf } from '../codec/held-item.ts';
 import { decodeDocument, decodePosition, START } from '../codec/record.ts';
 import { boundKey, kindEnd, positionKey, trailingNumber } from '../codec/store-key.ts';
-import { endedBy, KeyDeletions } from '../deletion/key-deletions.ts';
-import { storedLeftovers } from '../gc/unsettled-items.ts';
-import { loadItem } from './item-loader.ts';
+import { endedBy, KeyDeletions } from '../state/key-deletions.ts';
+import { loadItem } from '../stored/item-loader.ts';
+import { storedLeftovers } from '../stored/unsettled-items.ts';
 
 /** The size of the items that the store has of a partition. */
 export function storedItemBytes(store: Store, partition: PartitionNumber): number {

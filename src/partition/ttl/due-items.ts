@@ -7,8 +7,8 @@
 import type { PartitionNumber } from '../../log/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { Store } from '../../store/index.ts';
-import type { DirtyItem } from '../cache/dirty-item.ts';
-import { NumberSet } from '../read/number-set.ts';
+import type { DirtyItem } from '../dirty/dirty-item.ts';
+import { NumberSet } from '../indexing/number-set.ts';
 import { type DueRequest, dueNumbers, type ExpiryRule, isDueBy } from './expiry.ts';
 
 export interface DueItemsOptions {

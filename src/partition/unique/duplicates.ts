@@ -8,10 +8,10 @@
  * as a lost write.
  */
 import { keyedUpdateOf, uniqueUpsertOf } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { UniqueIndex } from '../write/unique-index.ts';
 import { type Claimants, hiddenRivalsOf } from './lost-values.ts';
+import type { UniqueIndex } from './unique-index.ts';
 
 /**
  * The other claimants of the value that an upsert searched for when it created `item`. There are none if no

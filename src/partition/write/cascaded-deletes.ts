@@ -8,14 +8,13 @@
 import { assert, forEachSteps, type Steps } from '../../base/index.ts';
 import { type Dot, sameDot } from '../../causality/index.ts';
 import { dotsOf, hiddenVersionOf, isOlderItem, registerOf, type StoredPut } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
+import { candidateOf, type HeldItem, isSuppressed } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenDuplicatesOf } from '../unique/duplicates.ts';
 import type { Claimants } from '../unique/lost-values.ts';
+import type { UniqueIndex } from '../unique/unique-index.ts';
 import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
-import type { UniqueIndex } from './unique-index.ts';
 
 interface Items {
   readonly items: Claimants;

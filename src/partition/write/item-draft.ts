@@ -2,7 +2,7 @@
 import type { Dot } from '../../causality/index.ts';
 import type { Incarnation, StoredPut } from '../../merge/index.ts';
 import type { Instruction, PathEdit } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { StatementRecord } from '../codec/retry-record.ts';
 import type { Guard, PutIntent, UpdateIntent } from './intent.ts';

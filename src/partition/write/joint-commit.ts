@@ -13,20 +13,20 @@ import { asBuffer, assert, finish, StepCounter, type Steps, WORK_PER_TURN } from
 import { type HybridTime, unixMs } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { type EffectivePartitionKey, type EpkRange, overwriteVersion } from '../../resource/index.ts';
-import { replacedSteps } from '../changes/history.ts';
 import { type Change, type Entry, encodeEntry, encodingSteps } from '../codec/entry.ts';
 import { itemKey } from '../codec/item-key.ts';
 import type { JointPart, WriteStep } from '../codec/joint-record.ts';
 import type { PreparedPart, PrepareRecord, TwoPhaseRecord, Vote } from '../codec/two-phase-record.ts';
-import { commitInSteps } from '../long-commit/long-commit.ts';
-import { commitOrRefuse, type OwnShare, placeOf } from '../long-commit/refusable-commit.ts';
-import type { PartitionWriter } from '../partition-interfaces.ts';
-import { preparerOf } from '../two-phase/two-phase-state.ts';
+import { preparerOf } from '../state/two-phase-state.ts';
 import type { Delivery } from './delivery.ts';
 import type { Decision } from './intent.ts';
 import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
+import { commitInSteps } from './long-commit.ts';
+import type { PartitionWriter } from './partition-writer.ts';
 import { type EntryStamp, loggedRetry, noticeChanges } from './put-operation.ts';
+import { commitOrRefuse, type OwnShare, placeOf } from './refusable-commit.ts';
 import { type CommitPoint, type Transaction, tooLarge } from './transaction.ts';
+import { replacedSteps } from './version-history.ts';
 
 /** Beyond this size, an entry leaves out the versions that its own transaction has overwritten. */
 const STEP_BYTES_MAX = 16 << 20;

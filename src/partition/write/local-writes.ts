@@ -11,17 +11,16 @@ import { type HybridTime, unixMs } from '../../causality/index.ts';
 import { ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import type { Incarnation, ItemOperation, StoredPut } from '../../merge/index.ts';
 import { creatorOf, type EffectivePartitionKey } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import type { PartitionItems } from '../cache/partition-items.ts';
-import { recorded, replacedSteps } from '../changes/history.ts';
 import { type Change, encodeEntry, encodingSteps } from '../codec/entry.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { wholeKey } from '../codec/key-deletion-record.ts';
-import { deleteDraft, withHiddenDeleted } from '../deletion/deletion-drafts.ts';
-import { commitOrRefuse } from '../long-commit/refusable-commit.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
+import type { PartitionItems } from '../state/partition-items.ts';
+import type { UniqueIndex } from '../unique/unique-index.ts';
 import { cascadedDeletesOf, endSuppressedBy } from './cascaded-deletes.ts';
+import { deleteDraft, withHiddenDeleted } from './deletion-drafts.ts';
 import type { Delivery } from './delivery.ts';
 import type { Decision, Intent, WriteOutcome } from './intent.ts';
 import { DRAFT_WORK, type ItemDraft } from './item-draft.ts';
@@ -33,6 +32,7 @@ import {
   loggedRetry,
   noticeChanges,
 } from './put-operation.ts';
+import { commitOrRefuse } from './refusable-commit.ts';
 import type { ReplayRules } from './replay-rules.ts';
 import type { Sequencer } from './sequencer.ts';
 import {
@@ -43,7 +43,7 @@ import {
   type TransactionHost,
   tooLarge,
 } from './transaction.ts';
-import type { UniqueIndex } from './unique-index.ts';
+import { recorded, replacedSteps } from './version-history.ts';
 
 interface Host
   extends Pick<
@@ -280,7 +280,7 @@ export class LocalWrites implements TransactionHost {
   }
 
   /**
-   * Logs a notice for a batch of the items that are due; see changes/notices.ts. Undefined if there are none.
+   * Logs a notice for a batch of the items that are due; see state/notices.ts. Undefined if there are none.
    * @throws DatabaseError if this region may not write now.
    */
   reportVisibility(turn: number): Promise<void> | undefined {

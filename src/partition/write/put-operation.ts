@@ -46,13 +46,13 @@ import {
   RULES_VERSION,
   type UpdateProgram,
 } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
-import { needsWholeReport, WHOLE_ITEM } from '../changes/contested-items.ts';
 import type { Change } from '../codec/entry.ts';
+import { candidateOf, type HeldItem, isSuppressed } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { isRequestSession, type RetryRecord } from '../codec/retry-record.ts';
-import { acquisitionIn, type Claimants } from '../unique/lost-values.ts';
+import { needsWholeReport, WHOLE_ITEM } from '../state/contested-items.ts';
+import type { Claimants } from '../unique/lost-values.ts';
+import { acquisitionIn } from './acquisition.ts';
 import type { Guard, Intent, PutIntent, Stamp, UpdateIntent } from './intent.ts';
 import type { ItemDraft } from './item-draft.ts';
 import type { ReplayRules } from './replay-rules.ts';

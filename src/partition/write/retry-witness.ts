@@ -10,7 +10,7 @@
 import type { EffectivePartitionKey } from '../../resource/index.ts';
 import { itemKey } from '../codec/item-key.ts';
 import { type RetryKey, type Witness, witnessRecord } from '../codec/retry-record.ts';
-import type { PartitionWriter } from '../partition-interfaces.ts';
+import type { PartitionWriter } from './partition-writer.ts';
 
 /** `epk` is any key of the partition. @throws DatabaseError if this region may not write now. */
 export async function logWitness(

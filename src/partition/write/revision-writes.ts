@@ -1,12 +1,11 @@
 /** Logs what a region has decided by itself about an item; see merge/revision.ts. */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Repeat, Revision } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf, isSuppressed } from '../cache/item-cache.ts';
+import { candidateOf, type HeldItem, isSuppressed } from '../codec/held-item.ts';
 import { epkOf, type ItemKey, itemKey } from '../codec/item-key.ts';
-import type { PartitionWriter } from '../partition-interfaces.ts';
+import { closingRecord } from '../state/open-repeats.ts';
 import { correctionIntent } from './correction-intent.ts';
-import { closingRecord } from './open-repeats.ts';
+import type { PartitionWriter } from './partition-writer.ts';
 import type { Transaction } from './transaction.ts';
 
 interface RevisionEntry extends Partial<Revision> {

@@ -23,8 +23,8 @@ import {
 } from '../../merge/index.ts';
 import type { Entry } from '../codec/entry.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
-import type { PartitionWriter } from '../partition-interfaces.ts';
 import { correctionIntent } from './correction-intent.ts';
+import type { PartitionWriter } from './partition-writer.ts';
 
 type Host = Pick<PartitionWriter, 'lookup' | 'shown' | 'items' | 'writes'>;
 

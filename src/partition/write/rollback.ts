@@ -9,15 +9,15 @@
  */
 import type { Lsn } from '../../log/index.ts';
 import { EMPTY_ITEM, type Fence, type ItemState, isFenced } from '../../merge/index.ts';
-import { crossedFences, fencesOver } from '../checkpoint/partition-history.ts';
 import { decodeEntry, itemKeysIn, peekDot, peekEntry, peekLinks } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import type { TwoPhaseState } from '../codec/two-phase-record.ts';
+import { crossedFences, fencesOver } from '../history/partition-history.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import { withRecord } from '../two-phase/two-phase-state.ts';
-import { applyChange } from './apply-change.ts';
+import { applyChange } from '../state/apply-change.ts';
+import { withRecord } from '../state/two-phase-state.ts';
 
 const NO_FENCES: readonly Fence[] = [];
 

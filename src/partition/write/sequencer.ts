@@ -8,20 +8,20 @@ import { tickOf } from '../../causality/index.ts';
 import type { DatabaseError } from '../../errors/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { ItemOperation, StoredPut } from '../../merge/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import type { PartitionItems } from '../cache/partition-items.ts';
-import { Notices } from '../changes/notices.ts';
 import { type Change, type Entry, retryRecordsOf } from '../codec/entry.ts';
+import type { HeldItem } from '../codec/held-item.ts';
 import { epkOf, type ItemKey } from '../codec/item-key.ts';
 import { isWholeKey } from '../codec/key-deletion-record.ts';
 import { isWitness } from '../codec/retry-record.ts';
+import type { DecodedEntries } from '../history/chunk-sharing.ts';
 import type { PartitionOptions } from '../partition-options.ts';
 import type { PartitionReader } from '../partition-reader.ts';
-import type { EarlierVersions } from '../read/earlier-versions.ts';
-import type { AppliedPosition, UnfinishedCommit } from './applied-position.ts';
-import type { DecodedEntries } from './chunk-sharing.ts';
+import type { AppliedPosition, UnfinishedCommit } from '../state/applied-position.ts';
+import { DurableLog, interruptedAppend } from '../state/durable-log.ts';
+import type { EarlierVersions } from '../state/earlier-versions.ts';
+import { Notices } from '../state/notices.ts';
+import type { PartitionItems } from '../state/partition-items.ts';
 import type { Delivery } from './delivery.ts';
-import { DurableLog, interruptedAppend } from './durable-log.ts';
 import { KeyWatches } from './key-watches.ts';
 
 type Options = Pick<

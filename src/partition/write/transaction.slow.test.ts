@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { makeFolder, PartitionNode } from '../../../test/kit/partition-node.ts';
-import { parseBody } from '../cache/dirty-item.ts';
 import { decodeEntry } from '../codec/entry.ts';
 import { itemKey } from '../codec/item-key.ts';
+import { parseBody } from '../dirty/dirty-item.ts';
 import type { Intent } from './intent.ts';
 
 const NUMBER = 3;

@@ -23,16 +23,16 @@ import { DatabaseError, HIDDEN_ID, UniqueViolation } from '../../errors/index.ts
 import { ENTRY_BYTES_MAX, hashChunksAhead, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import { type EffectivePartitionKey, hasInitialValue, joinedEdits } from '../../resource/index.ts';
-import type { HeldItem } from '../cache/held-item.ts';
-import { candidateOf } from '../cache/item-cache.ts';
 import type { Pins } from '../cache/pinned-items.ts';
+import { candidateOf, type HeldItem } from '../codec/held-item.ts';
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
-import type { KeyDeletions } from '../deletion/key-deletions.ts';
-import { planAhead } from '../look-ahead/own-writes.ts';
-import type { Overlay } from '../read/overlay.ts';
+import type { TransactionOverlay } from '../read/transaction-overlays.ts';
+import type { KeyDeletions } from '../state/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
+import { TakenValues } from '../unique/taken-values.ts';
+import type { UniqueIndex, UniqueValue } from '../unique/unique-index.ts';
 import type { Decision, Intent, PutIntent, Stamp } from './intent.ts';
 import {
   DRAFT_WORK,
@@ -47,9 +47,8 @@ import {
   writtenBytes,
 } from './item-draft.ts';
 import type { KeyWatch, KeyWatches } from './key-watches.ts';
+import { planAhead } from './own-writes.ts';
 import type { ReplayRules } from './replay-rules.ts';
-import { TakenValues } from './taken-values.ts';
-import type { UniqueIndex, UniqueValue } from './unique-index.ts';
 
 /** The position and stamp that a transaction would get if it committed now. */
 export interface CommitPoint {
@@ -88,18 +87,6 @@ export type EntryRules = Partial<Pick<Transaction, 'retry' | 'entryBytesMax' | '
 export interface LongDrafts {
   readonly epk: EffectivePartitionKey;
   readonly steps: Steps<readonly ItemDraft[]>;
-}
-
-/** How a transaction's own writes change what its queries see. */
-export interface TransactionOverlay {
-  /** The numbers of the committed items that the transaction has changed or deleted. */
-  readonly hidden: readonly Incarnation[];
-  readonly shown: readonly {
-    readonly key: ItemKey;
-    readonly put: StoredPut;
-  }[];
-  /** Further writes, in an overlay that the transaction keeps from query to query. */
-  readonly staged?: Overlay | undefined;
 }
 
 export interface TransactionOutcome {

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { compileIndexRules } from '../../../src/index/index.ts';
 import * as entries from '../../../src/partition/codec/entry.ts';
 import { kindOf } from '../../../src/partition/codec/store-key.ts';
-import { DurableLog } from '../../../src/partition/write/durable-log.ts';
+import { DurableLog } from '../../../src/partition/state/durable-log.ts';
 import { Sequencer } from '../../../src/partition/write/sequencer.ts';
 import * as resource from '../../../src/resource/index.ts';
 import { EngineDeployment } from '../../kit/engine-deployment.ts';

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { DirtyItem, DirtyItems } from '../../../src/partition/cache/dirty-item.ts';
+import { DirtyItem, DirtyItems } from '../../../src/partition/dirty/dirty-item.ts';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
 

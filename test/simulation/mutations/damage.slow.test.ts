@@ -35,7 +35,7 @@ test('a partition that the account never made is kept for the next container', a
 
 test('a store that is ahead of its log is cleared', async () => {
   trustTheAccount();
-  replace('partition/host/stored-partitions.ts', { storedLsn: () => 0 });
+  replace('partition/stored/stored-partitions.ts', { storedLsn: () => 0 });
   await expectFound('an acknowledged write is served, or its loss is reported', {
     damages: ['olderLog'],
     end: 'quiet',

@@ -26,7 +26,7 @@ test('a commit that overwrites what has changed since its snapshot loses an upda
 });
 
 test('a snapshot that keeps no earlier versions has a fractured read', () => {
-  plantMethods('partition/read/earlier-versions.ts', 'EarlierVersions', { note: () => undefined });
+  plantMethods('partition/state/earlier-versions.ts', 'EarlierVersions', { note: () => undefined });
   return expectAnomaly('fractured read');
 });
 

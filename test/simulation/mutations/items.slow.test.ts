@@ -72,7 +72,7 @@ function plantForgetfulness({ takesIn }: { readonly takesIn: boolean }): void {
       },
     };
   });
-  plant('partition/gc/horizon.ts', async (original) => {
+  plant('partition/stored/horizon.ts', async (original) => {
     const { CollectionHorizon, ...others } = await original<{ CollectionHorizon: { prototype: object } }>();
     // In place, since it loads itself.
     const planted = takesIn

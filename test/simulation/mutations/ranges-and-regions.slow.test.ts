@@ -91,7 +91,7 @@ describe('in splits', () => {
   });
 
   test('children number new items as if each were alone', async () => {
-    plant('partition/write/applied-position.ts', async (original) => {
+    plant('partition/state/applied-position.ts', async (original) => {
       type Position = new (start: unknown, origin: unknown, descent: unknown) => object;
       const { AppliedPosition, ...others } = await original<{ AppliedPosition: Position }>();
       return {

@@ -26,7 +26,7 @@ describe('of transactions across containers', () => {
   });
 
   test('a snapshot keeps no earlier versions', async () => {
-    plantMethods('partition/read/earlier-versions.ts', 'EarlierVersions', { note: () => undefined });
+    plantMethods('partition/state/earlier-versions.ts', 'EarlierVersions', { note: () => undefined });
     await expectFound(WHOLE, {}, withBank);
   });
 
