@@ -191,7 +191,8 @@ function createDecidedOperations(options: EngineOptions, shared: SharedParts) {
     delete: (path, id, partitionKey) => deleteConflict({ path, partitionKey }, id),
   };
   const forwarding: Engine['forwarding'] = {
-    forward: (_, region, request) => forwarder.decide(region, request),
+    forward: (_, region, request) =>
+      region === options.region ? serveAsDecider(context, request) : forwarder.decide(region, request),
     positions: async (_, places) => positionsOf(context, places),
     reach: (_, positions, waitMs) => reachPositions(context, positions, waitMs),
   };

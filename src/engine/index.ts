@@ -49,6 +49,8 @@ export {
   type Destination,
   RequestForwarder,
   type Served,
+  SHARD_API,
+  type ShardMessage,
   withForwardableWrites,
 } from './forwarding/request-forwarder.ts';
 export { ResponseBudget } from './items/response-budget.ts';

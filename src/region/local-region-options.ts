@@ -25,6 +25,8 @@ export interface LocalRegionOptions
   readonly requestFaults?: RequestFaults | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */
   readonly route?: (region: Region, onFault: (error: unknown) => void) => Region['engine'];
+  /** With `route`: whether this process leads the region's copy of a shard. */
+  readonly leads?: (shard: number) => boolean;
   readonly runtime: Runtime;
   readonly disk: Disk;
   readonly network: Network;

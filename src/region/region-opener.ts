@@ -194,6 +194,7 @@ export class RegionOpener {
       runtime: region.runtime,
       engine,
       own: region.engine,
+      leads: this.#options.leads,
       unserved: this.#host.unserved,
     });
     const apis = new RegionApis({

@@ -8,6 +8,7 @@ import { Catalog } from './catalog/catalog.ts';
 import { CatalogIndex } from './catalog/catalog-index.ts';
 import { upgradeIndexes } from './catalog/index-upgrade.ts';
 import { Temporaries } from './catalog/temporaries.ts';
+import { type KeyedMessage, KeyedWrites } from './commands/keyed-writes.ts';
 import { toMongoError } from './error-reply.ts';
 import { type ForwardedCommand, renewForwarded, serveForwarded } from './nodes/homes.ts';
 import { moveCursors } from './nodes/moved-cursors.ts';
@@ -78,12 +79,18 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     newObjectId,
   };
   const forOtherRegions = { ...services, engine: withForwardableWrites(context.engine) };
+  const keyedWrites = new KeyedWrites(services, forOtherRegions);
   const stopExpiry = startExpiry(services);
   return {
     accept: (connection) => new WireConnection(services, connection),
     runStatement: (statement) => runStatement(services, statement),
     handOver: () => moveCursors(services, cursors).then(() => awaitTransactions(services, sessions)),
-    answerNode: (message) => answerNode(services, message as NodeMessage),
+    answerNode(message) {
+      const sent = message as KeyedMessage | NodeMessage;
+      return sent.kind === 'write' || sent.kind === 'kill'
+        ? keyedWrites.answer(sent)
+        : answerNode(services, sent);
+    },
     serveForwarded: async (message, lacking) => {
       const sent = message as ForwardedCommand | WatermarkMessage;
       if ('payload' in sent) return serveForwarded(forOtherRegions, sent, lacking);

@@ -215,6 +215,8 @@ export class Operation extends Fields {
   isUnconfirmed = false;
   /** For the first statement of a transaction: the collection whose decider it has come to. */
   anchor: ContainerPath | undefined;
+  /** The command as it came from the wire, if it did. */
+  payload: Buffer | undefined;
   transaction: OpenTransaction | undefined;
   /** Set in a transaction or a snapshot session: the state that the command reads. */
   snapshot: Pick<Items, 'scan' | 'readMany'> | undefined;
@@ -309,7 +311,10 @@ export class Operation extends Fields {
   readonly newTimestamp = (): Timestamp => timestampOf(this.services.clock.tick(), this.origin);
 
   /** Charges a write, counts it as progress, and notes its position for the write concern. */
-  recordWrite(scope: PartitionScope, head: ResultHead): void {
+  recordWrite(
+    scope: PartitionScope,
+    head: WritePosition['head'] & Pick<ResultHead, 'charge' | 'lastTime' | 'time'>,
+  ): void {
     const { charge, containerRid, rangeId, sessionToken, lastTime, confirmedIn } = head;
     const key = containerRid + rangeId;
     // The events of a transaction share the time of its commit.

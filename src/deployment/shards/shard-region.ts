@@ -87,6 +87,7 @@ export class ShardRegion {
             ...options,
             directory,
             route,
+            leads: (shard) => options.transport.isLocal(options.region, shard),
             moves: moveLinks(options),
             sharedBudgets,
             shardLinks: shardLinks(options),

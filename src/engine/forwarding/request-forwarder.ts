@@ -5,6 +5,9 @@
  *
  * The sender has authenticated the client. The answer names the positions of the partitions that the request
  * has used, and the sender replies once replication has brought it there.
+ *
+ * Within a region, a write of one logical partition travels the same way, to the process that leads its
+ * shard. Its items then stay where they are, and its writer needs one round trip however many others it has.
  */
 
 import {
@@ -41,6 +44,8 @@ interface RequestForwarderOptions {
   readonly engine: Engine;
   /** The engine of the shard whose APIs use this forwarder. */
   readonly own: Engine;
+  /** Whether this process leads the region's copy of a shard. By default it leads all. */
+  readonly leads?: ((shard: number) => boolean) | undefined;
   /** Counts the requests that got no answer. */
   readonly unserved?: UnservedRequests | undefined;
 }
@@ -54,6 +59,12 @@ export interface Destination extends Pick<Decider, 'region' | 'kind'> {
 export interface Served {
   readonly answer: unknown;
   readonly places: readonly Place[];
+}
+
+/** A message of `sendToShard`, for the API of that name. */
+export interface ShardMessage {
+  readonly api: string;
+  readonly message: unknown;
 }
 
 interface Limit {
@@ -79,6 +90,10 @@ const WAITING_MAX = 16_384;
 const EXPECTED_WAIT_MS = 50;
 /** The cluster version from which a receiver knows `expected`. */
 const EXPECTED_VERSION = 4;
+/** The cluster version from which a shard's leader takes the messages of `sendToShard`. */
+const SHARD_VERSION = 4;
+/** The name under which a shard listens for those. */
+export const SHARD_API = 'shard';
 const HELD = Symbol('held');
 
 export class RequestForwarder {
@@ -91,13 +106,15 @@ export class RequestForwarder {
   readonly #handlers: RequestHandlers;
   readonly #unserved: UnservedRequests | undefined;
   readonly #outages: Outages;
+  readonly #leads: (shard: number) => boolean;
   #waiting = 0;
 
-  constructor({ runtime, engine, own, unserved }: RequestForwarderOptions) {
+  constructor({ runtime, engine, own, unserved, leads = () => true }: RequestForwarderOptions) {
     assert(own.inbox !== undefined, 'a shard has its own engine');
     this.#engine = engine;
     this.#own = own;
     this.#unserved = unserved;
+    this.#leads = leads;
     this.#outages = new Outages(runtime);
     this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
     this.longRequests = own.inbox.longRequests;
@@ -214,6 +231,46 @@ export class RequestForwarder {
     }
   }
 
+  /** Whether a write of the logical partition should go through `sendToShard`. It may always run here. */
+  travels(place: Place): boolean {
+    const { account, region } = this.#engine;
+    const container = account.shards && this.#shards.containerAt(place.path);
+    if (container === undefined) return false;
+    const shard = shardFor(container, place);
+    if (this.#leads(shard) || clusterVersionOf(account) < SHARD_VERSION) return false;
+    return regionServing(account, shard, region) === region;
+  }
+
+  /**
+   * The answer of the API in the process that leads the partition's shard. Undefined if the request had no
+   * effect there, and must run here. That API's engine reaches all shards, so it can follow a move.
+   * @throws DatabaseError `ServiceUnavailable` if the shard has no leader, `RequestTimeout` if the request
+   * may have had its effect.
+   */
+  async sendToShard<A>(api: string, place: Place, message: unknown): Promise<A | undefined> {
+    const { forwarding, region } = this.#engine;
+    const sent: ShardMessage = { api, message };
+    // The router itself lets the shard wait for this process's revision.
+    const request = {
+      kind: 'request',
+      api: SHARD_API,
+      message: sent,
+      subject: undefined,
+      after: [],
+      revision: 0,
+    } as const;
+    try {
+      return answerOf(await forwarding.forward(place, region, request)) as A | undefined;
+    } catch (error) {
+      if (!(error instanceof DatabaseError)) throw error;
+      // Here the request meets any refusal again, and its API reports that as usual.
+      if (!['ServiceUnavailable', 'RequestTimeout', 'InternalServerError'].includes(error.code))
+        return undefined;
+      this.#unserved?.count('write');
+      throw error;
+    }
+  }
+
   /** As `send`, for a request that needs the state which an earlier one has left at `to`. */
   continueAt<A>(to: Destination, api: string, message: unknown, limit: Limit = {}): Promise<A> {
     const { revision } = this.#engine.account;
@@ -265,7 +322,7 @@ export class RequestForwarder {
         if (this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
       }
       const { answer, places } = await serve(message as M, lacking);
-      return { answer, positions: await this.#shards.positionsOf(places) };
+      return places.length === 0 ? { answer } : { answer, positions: await this.#shards.positionsOf(places) };
     });
   }
 

@@ -23,6 +23,8 @@ import {
   type ContainerPath,
   type Engine,
   type Served,
+  SHARD_API,
+  type ShardMessage,
   type UnservedRequests,
   unknownOutcome,
   unreached,
@@ -113,6 +115,7 @@ export class RegionApis {
     options.forwarder?.listen('statement', (message: ForwardedStatement) =>
       this.#serveForwarded(message.api, (api) => serveStatement(api, message)),
     );
+    options.forwarder?.listen(SHARD_API, (sent: ShardMessage) => this.#serveShardMessage(sent));
   }
 
   accept(name: ApiName, connection: Connection): ConnectionHandler {
@@ -205,6 +208,13 @@ export class RegionApis {
         },
       );
     });
+  }
+
+  /** A leader that is about to resign takes no more, so that its running commands can come to an end. */
+  async #serveShardMessage({ api, message }: ShardMessage): Promise<Served> {
+    const outcome = this.isReleasing ? 'unreached' : await this.answerNode(api as ApiName, message);
+    if (outcome === 'unknown') throw unknownOutcome(this.#options.engine.region);
+    return { answer: outcome === 'unreached' ? undefined : outcome.answer, places: [] };
   }
 
   async #serveForwarded(name: ApiName, serve: (api: Api) => Promise<Served>): Promise<Served> {

@@ -46,6 +46,7 @@ import { EXPLAIN_COMMANDS } from './explain.ts';
 import { CUSTOM_ACTIONS, EXTENSION_COMMANDS } from './extensions.ts';
 import { HANDSHAKE_COMMANDS, primaryRegion } from './handshake.ts';
 import { INDEX_COMMANDS } from './indexes.ts';
+import { TRAVELLING_COMMANDS } from './keyed-writes.ts';
 import { MAINTENANCE_COMMANDS } from './maintenance.ts';
 import { listAsRunning, OPERATION_COMMANDS } from './operations.ts';
 import { PARAMETER_COMMANDS } from './parameters.ts';
@@ -60,7 +61,6 @@ import { checkStableApi } from './stable-api.ts';
 import { checkStrict } from './strict.ts';
 import { bucketCommandOf } from './time-series-buckets.ts';
 import { VALIDATE_COMMANDS } from './validate.ts';
-import { WRITE_COMMANDS } from './writes.ts';
 
 /** These check their user's privileges as they read their fields. */
 const SELF_AUTHORIZING = { ...USER_COMMANDS, ...ROLE_COMMANDS };
@@ -86,8 +86,8 @@ const COMMANDS: ReadonlyMap<string, Command> = new Map(
     SELF_AUTHORIZING,
     SEARCH_INDEX_COMMANDS,
     SESSION_COMMANDS,
+    TRAVELLING_COMMANDS,
     VALIDATE_COMMANDS,
-    WRITE_COMMANDS,
   ].flatMap((commands) => Object.entries(commands)),
 );
 const ACTIONS: ReadonlyMap<string, Command> = new Map(Object.entries(CUSTOM_ACTIONS));
@@ -115,6 +115,7 @@ export async function dispatch(
   services: Services,
   client: Client,
   body: Doc,
+  payload?: Buffer,
   onBegin?: (operation: Operation) => void,
 ): Promise<Doc> {
   let running: Operation | undefined;
@@ -131,6 +132,7 @@ export async function dispatch(
       if (isCommandName(name) && !Object.hasOwn(SELF_AUTHORIZING, name)) authorize(operation);
     }
     running = operation;
+    operation.payload = payload;
     onBegin?.(operation);
     // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
     // may see.

@@ -135,10 +135,11 @@ function inTime<A>({ services, command }: Request, sending: Promise<A>): Promise
   });
 }
 
-function runHere({ services, client, command }: Request, onBegin?: (begun: Operation) => void): Promise<Doc> {
+function runHere(request: Request, onBegin?: (begun: Operation) => void): Promise<Doc> {
+  const { services, client, command, payload } = request;
   const path = mayWriteMany(command) ? writtenPath(command) : undefined;
   const running = path && services.forwarder?.longRequests.begin(path);
-  const reply = dispatch(services, client, command, onBegin);
+  const reply = dispatch(services, client, command, payload, onBegin);
   return running === undefined ? reply : reply.finally(running.end);
 }
 

@@ -5,7 +5,8 @@
  *
  * The node of a connection signs the client in and answers `hello`. A command without a session runs where it
  * arrives, and any other on its session's node, so most take one more hop. `killOp`, `killSessions` and the
- * diagnostics go to all nodes. With `--workers`, the first process runs all commands.
+ * diagnostics go to all nodes. With `--workers`, the first process has all commands. Only the statement of a
+ * keyed write may run elsewhere (commands/keyed-writes.ts).
  *
  * Rejected:
  * - Passing every connection to one node: it would run all of a region's filters, updates and pipelines.
