@@ -6,7 +6,7 @@ import { parseCql } from './cql/parse.ts';
 import { CqlError, refuse } from './errors.ts';
 import { compilePlan, type Plan } from './plan/plan.ts';
 import { checkStrictStatement } from './plan/strict.ts';
-import type { Node, QueryOptions, Request, Session } from './request.ts';
+import type { Clock, Node, QueryOptions, Request, Session } from './request.ts';
 import { Sweeper } from './rows/sweeper.ts';
 import { Catalog, type SchemaChange } from './schema/catalog.ts';
 
@@ -40,7 +40,7 @@ const OWN_SESSION: Session = {
 const SCHEMA_POLL_MS = 250;
 
 /** What the connections of one region share: the schema, prepared statements and the clock. */
-export class CqlNode implements Node {
+export class CqlNode implements Node, Clock {
   readonly context: ApiContext;
   readonly sweeps: Sweeper;
   readonly #scheduler: CooperativeScheduler;
@@ -164,6 +164,7 @@ export class CqlNode implements Node {
       throw new CqlError('unauthorized', 'A read-only key has no MODIFY permission');
     return {
       node: this,
+      clock: this,
       session,
       options,
       values,

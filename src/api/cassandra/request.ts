@@ -32,13 +32,16 @@ export interface Sweeps {
   resume(table: Table, staticItem: Buffer): void;
 }
 
+export interface Clock {
+  /** Unix microseconds, strictly increasing. */
+  tick(): number;
+}
+
 /** One region's API instance. */
 export interface Node {
   readonly context: ApiContext;
   readonly catalog: Catalog;
   readonly sweeps: Sweeps;
-  /** Unix microseconds, strictly increasing. */
-  tick(): number;
 }
 
 /** The state of a connection. */
@@ -83,6 +86,8 @@ export interface PartitionName {
 
 export interface Request {
   readonly node: Node;
+  /** Dates the request's writes. It is that of the client's node, in whichever process they run. */
+  clock: Clock;
   readonly session: Session;
   readonly options: QueryOptions;
   /** By bind marker; undefined where unset. */

@@ -99,7 +99,7 @@ function freePrefix(edit: Edit, column: Column, isPrepended: boolean): string {
   const { cells } = groupIn(edit, column);
   // Another node of this region may have used the same microsecond, so retry until the key is free.
   for (;;) {
-    const now = edit.request.node.tick();
+    const now = edit.request.clock.tick();
     const time = isPrepended ? `a${hexOf(Number.MAX_SAFE_INTEGER - now, 14)}` : `b${hexOf(now, 14)}`;
     const prefix = `${time}.${originOf(edit)}.`;
     if (!cells.has(prefix + hexOf(0, 5))) return prefix;

@@ -45,8 +45,8 @@ const fromClock = (returns: CqlType, convert: (ms: number) => number): Overload[
 const now: Overload = {
   parameters: [],
   returns: timeuuid,
-  apply: (_, { node }) =>
-    timeUuid(BigInt(node.tick()) * 10n, node.context.runtime.uuid().slice(19).replace('-', '')),
+  apply: (_, { node, clock }) =>
+    timeUuid(BigInt(clock.tick()) * 10n, node.context.runtime.uuid().slice(19).replace('-', '')),
 };
 
 /** The largest `startMs + n * step` that is not after `ms`. */

@@ -85,7 +85,7 @@ async function commitHere(
     refuse('Batch with conditions cannot span multiple partitions or tables');
   if (isConditional && mutations.some(({ timestamp }) => timestamp !== undefined))
     refuse('Cannot provide custom timestamp for conditional updates');
-  const now = request.node.tick();
+  const now = request.clock.tick();
   let result = VOID;
   const commit = async (group: Group<Mutation>) => {
     const [{ table, key }] = group;
