@@ -4,7 +4,12 @@ import { CqlNode } from './cql-node.ts';
 import { truncationProofEngine } from './rows/truncation.ts';
 import { runStatement } from './run-statement.ts';
 import { CqlConnection } from './wire/cql-connection.ts';
-import { type ForwardedMessage, serveForwarded } from './wire/forwarded-messages.ts';
+import {
+  type ForwardedMessage,
+  type PartitionWrite,
+  serveForwarded,
+  servePartitionWrite,
+} from './wire/forwarded-messages.ts';
 
 /** The Cassandra API of one region. */
 export function createCassandraApi(context: ApiContext): ConnectionApi {
@@ -16,6 +21,10 @@ export function createCassandraApi(context: ApiContext): ConnectionApi {
     accept: (connection) => new CqlConnection(node, connection),
     runStatement: (statement) => runStatement(node, statement),
     serveForwarded: (message) => serveForwarded(forOtherRegions, message as ForwardedMessage),
+    answerNode(message) {
+      const write = message as PartitionWrite;
+      return servePartitionWrite(write.isForwarded ? forOtherRegions : node, write);
+    },
     noteFeedRead: (path) => node.sweeps.audit(path),
     close: () => node.close(),
   };

@@ -100,6 +100,11 @@ export class CqlNode implements Node, Clock {
     return this.#clock.lastTick;
   }
 
+  /** Another process has ticked this far for one of this node's requests. */
+  noteTick(tick: number): void {
+    this.#clock.lastTick = Math.max(this.#clock.lastTick, tick);
+  }
+
   /** Runs work that precedes a request's own budget. Short work gives no promise. */
   inTurns<T>(steps: Steps<T>): T | Promise<T> {
     return new WorkBudget(this.#scheduler).finish(steps);

@@ -1,8 +1,9 @@
 /** What a statement does and addresses, for injected faults, reports and forwarding. */
 
-import { otherHome, type RequestForwarder, type Subject } from '../../engine/index.ts';
+import { otherHome, type Place, type RequestForwarder, type Subject } from '../../engine/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
 import type { FaultOperation, FaultTarget } from '../protocol/index.ts';
+import { CqlError } from './errors.ts';
 import type { Plan } from './plan/plan.ts';
 import type { PartitionName, Request } from './request.ts';
 
@@ -14,6 +15,9 @@ const OPERATIONS: Readonly<Record<string, readonly FaultOperation[]>> = {
   delete: ['delete'],
   batch: ['batch'],
 };
+
+/** To find the partition of a longer batch, a node would have to bind it in slices, and twice. */
+const PLACED_STATEMENTS_MAX = 64;
 
 /** A statement of a request, with its own bound values. */
 export interface BoundStatement {
@@ -35,14 +39,36 @@ export function faultTargetOf(
   const { table, source } = statements[0]?.plan ?? {};
   const operations = OPERATIONS[isBatch ? 'batch' : (source?.kind ?? '')];
   if (operations === undefined || table === undefined || table.keyspace.isSystem) return undefined;
-  const partitionsOf = ({ plan, values }: BoundStatement): readonly PartitionName[] =>
-    (plan.partitions ?? plan.mutations)?.({ ...request, values }) ?? [];
   return {
     api: 'cassandra',
     containers: statements.flatMap(({ plan }) => plan.table?.path ?? []),
     operations,
-    keys: () => statements.flatMap(partitionsOf).map(keyOf),
+    keys: () => partitionsOf(request, statements).map(keyOf),
   };
+}
+
+function partitionsOf(request: Request, statements: readonly BoundStatement[]): PartitionName[] {
+  return statements.flatMap(
+    ({ plan, values }) =>
+      (plan.partitions ?? plan.mutations)?.(values === request.values ? request : { ...request, values }) ??
+      [],
+  );
+}
+
+/** The partition that the statements write, if they are valid and write only one. */
+export function writtenPlaceOf(request: Request, statements: readonly BoundStatement[]): Place | undefined {
+  const count = statements.reduce((sum, { plan }) => sum + (plan.written?.length ?? 0), 0);
+  if (count === 0 || count > PLACED_STATEMENTS_MAX) return undefined;
+  try {
+    const partitions = partitionsOf(request, statements);
+    const [first] = partitions;
+    if (first === undefined) return undefined;
+    const isOne = partitions.every(({ table, key }) => table === first.table && key._pk === first.key._pk);
+    return isOne ? { path: first.table.path, partitionKey: [first.key._pk] } : undefined;
+  } catch (error) {
+    if (error instanceof CqlError) return undefined;
+    throw error;
+  }
 }
 
 /**

@@ -231,10 +231,15 @@ export class RequestForwarder {
     }
   }
 
+  /** False if `travels` holds for no partition. */
+  get mayTravel(): boolean {
+    return this.#engine.account.shards !== undefined;
+  }
+
   /** Whether a write of the logical partition should go through `sendToShard`. It may always run here. */
   travels(place: Place): boolean {
     const { account, region } = this.#engine;
-    const container = account.shards && this.#shards.containerAt(place.path);
+    const container = this.mayTravel ? this.#shards.containerAt(place.path) : undefined;
     if (container === undefined) return false;
     const shard = shardFor(container, place);
     if (this.#leads(shard) || clusterVersionOf(account) < SHARD_VERSION) return false;
