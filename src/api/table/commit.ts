@@ -87,27 +87,42 @@ export function commitWrites(
   };
   const commitOwn = (): Promise<Committed> => {
     noteDecided(engine.region);
-    return commitHere(context, commit, scope, onWrite);
+    // An insert needs one round trip anyway, and its answer would bring the entity back.
+    if (commit.writes.every(({ kind }) => kind === 'insert') || forwarder?.travels(scope) !== true)
+      return commitHere(context, commit, scope, onWrite);
+    return forwarder
+      .sendToShard<Answer>('table', scope, plain(commit))
+      .then((answer) =>
+        answer ? committedOf(answer, onWrite) : commitHere(context, commit, scope, onWrite),
+      );
   };
   if (forwarder?.isNeeded(scope) !== true) return commitOwn();
+  let decider = '';
+  const onSend = ({ region }: Destination): void => {
+    decider = region;
+  };
+  return forwarder.send<Answer>('table', scope, plain(commit), { onSend }).then((answer) => {
+    if (answer === undefined) return commitOwn();
+    noteDecided(decider);
+    return committedOf(answer, onWrite);
+  });
+}
+
+function plain(commit: Commit): Commit {
   const writes = commit.writes.map(({ kind, key, properties, ifMatch }) => ({
     kind,
     key,
     properties,
     ifMatch,
   }));
-  let decider = '';
-  const onSend = ({ region }: Destination): void => {
-    decider = region;
-  };
-  return forwarder.send<Answer>('table', scope, { ...commit, writes }, { onSend }).then((answer) => {
-    if (answer === undefined) return commitOwn();
-    noteDecided(decider);
-    if ('stored' in answer) return answer;
-    const { index, error } = answer;
-    onWrite?.(index);
-    throw 'details' in error ? decodeError(error) : new TableError(error.code, error.message);
-  });
+  return { ...commit, writes };
+}
+
+function committedOf(answer: Answer, onWrite: OnWrite | undefined): Committed {
+  if ('stored' in answer) return answer;
+  const { index, error } = answer;
+  onWrite?.(index);
+  throw 'details' in error ? decodeError(error) : new TableError(error.code, error.message);
 }
 
 async function commitHere(
@@ -137,7 +152,7 @@ async function commitHere(
   return { charge, stored };
 }
 
-/** The deciding region's side. */
+/** The side of the deciding region, or of the process that has the partition. */
 export async function serveForwarded(context: ApiContext, commit: Commit): Promise<Served> {
   const scope = scopeOf(context, commit);
   let index = 0;
@@ -146,7 +161,13 @@ export async function serveForwarded(context: ApiContext, commit: Commit): Promi
     const { charge, stored } = await commitHere(context, commit, scope, (at) => {
       index = at;
     });
-    answer = { charge, stored: stored.map((item) => item && { etag: item.etag, body: item.body }) };
+    // Only the response to an insert has the entity.
+    const bodyOf = (body: Buffer | undefined, at: number) =>
+      commit.writes[at]?.kind === 'insert' ? body : body?.subarray(0, 0);
+    answer = {
+      charge,
+      stored: stored.map((item, at) => item && { etag: item.etag, body: bodyOf(item.body, at) }),
+    };
   } catch (error) {
     if (error instanceof TableError) answer = { index, error: { code: error.code, message: error.message } };
     else if (error instanceof DatabaseError) answer = { index, error: encodeError(error) };

@@ -23,6 +23,7 @@ export function createTableApi(context: ApiContext): HttpApi {
     handle: withCors((http) => handle(context, http), context.origins ?? []),
     runStatement: (statement) => runStatement(context, statement),
     serveForwarded: (message) => serveForwarded(context, message as Commit),
+    answerNode: async (message) => (await serveForwarded(context, message as Commit)).answer,
     close: () => undefined,
   };
 }
