@@ -119,7 +119,7 @@ export const TRIALS = {
   memory: part(measureMemory, 'minutes', 'scale'),
   merging: part(measureMerging, 'scale', 'baseline'),
   transactions: part(measureTransactions, 'scale'),
-  workers: part(measureWorkers, 'long-seconds', 'rows'),
+  workers: part(measureWorkers, 'long-seconds', 'rows', 'baseline'),
   firstRequests: part(measureFirstRequests, 'rows', 'baseline'),
   import: part(measureImport, 'scale'),
   embeddings: part(measureEmbeddings, 'vectors', 'items', 'join', 'short', 'folder', 'phases', 'postgres'),

@@ -1,6 +1,8 @@
 // What `--workers` costs and gains: the CPU of an upsert that is routed to another process, and the scans per
-// second of two workers. Each is measured in turns with its baseline.
+// second of two workers. Each is measured in turns with its baseline. The rows `increments` compare each API's
+// write to the first process's shard with one to the other's.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { measureIncrements } from '../lib/increments.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { QUERY_HEADERS } from '../lib/requests.mjs';
@@ -86,6 +88,7 @@ export async function measureWorkers({ longSeconds, wants }) {
     return server;
   }
   try {
+    await measureIncrements({ wants, inTurns, seconds: longSeconds / 30 });
     const pair = await start(2);
     if (wants('upserts')) await upserts(pair, longSeconds / ROUNDS);
     if (wants('scans')) {
