@@ -13,8 +13,9 @@ const { Client } = createRequire(new URL('../../conformance/harness/', import.me
 
 const SHARDS = [0, 1];
 const KILOBYTES = [1, 100];
-/** The first row also warms the server up, which many writers do sooner. */
-const WRITERS = [32, 1];
+const WRITERS = [1, 32];
+/** Until then, the compiler's threads cost more than the writes. */
+const WARM_UP_WRITES = 6_400;
 
 /** Four fields, because one of a Table entity has at most 64 KB. */
 const fillerOf = (kilobytes) =>
@@ -93,6 +94,8 @@ async function open(server, api, shard) {
   if (!shards[shard].containers.includes(container))
     await manage(server, 'POST', '/move', { container, shard });
   for (const kilobytes of KILOBYTES) await client.create(`k${kilobytes}`, fillerOf(kilobytes));
+  for (let n = 0; n < WARM_UP_WRITES; n += 64)
+    await Promise.all(Array.from({ length: 64 }, (_, at) => client.change(`k${KILOBYTES[0]}`, n + at)));
   return { server, ...client };
 }
 
