@@ -15,13 +15,16 @@ const SHARDS = [0, 1];
 const KILOBYTES = [1, 100];
 const WRITERS = [1, 32];
 /** Until then, the compiler's threads cost more than the writes. */
-const WARM_UP_WRITES = 6_400;
+const WARM_UP = { writers: 16, writes: 500 };
 
 /** Four fields, because one of a Table entity has at most 64 KB. */
 const fillerOf = (kilobytes) =>
   Object.fromEntries([...'abcd'].map((name) => [name, name.repeat(250 * kilobytes)]));
 
-/** Each creates a container for the shard, and gives its name, the two writes, and what ends its client. */
+/**
+ * Each creates a container for the shard, and gives its name, the two writes, and what ends its client. They use the
+ * region's own ports: the global ones add a hop to both sides.
+ */
 const APIS = {
   async 'NoSQL patch'(server, shard) {
     const port = server.regionPort(0);
@@ -37,7 +40,7 @@ const APIS = {
       change: (id) => send('PATCH', id, `/${id}`, { operations: [{ op: 'incr', path: '/n', value: 1 }] }),
     };
   },
-  async 'MongoDB $inc'({ apis }, shard) {
+  async 'MongoDB $inc'({ regions: [{ apis }] }, shard) {
     const client = await MongoClient.connect(apis.mongo);
     // The unsharded collections of one database stay in one shard.
     const collection = await client.db(`mongo${shard}`).createCollection('c');
@@ -48,8 +51,8 @@ const APIS = {
       close: () => client.close(),
     };
   },
-  async 'CQL UPDATE'({ apis: { cassandra } }, shard) {
-    const { contactPoint, localDataCenter, username, password } = cassandra;
+  async 'CQL UPDATE'({ regions: [{ apis }] }, shard) {
+    const { contactPoint, localDataCenter, username, password } = apis.cassandra;
     const options = { localDataCenter, credentials: { username, password }, queryOptions: { prepare: true } };
     const client = new Client({ contactPoints: [contactPoint], ...options });
     const table = `cql${shard}.t`;
@@ -63,7 +66,7 @@ const APIS = {
       close: () => client.shutdown(),
     };
   },
-  async 'Table merge'({ apis }, shard) {
+  async 'Table merge'({ regions: [{ apis }] }, shard) {
     const [, key, endpoint] = /AccountKey=(.*);TableEndpoint=(.*);/.exec(apis.table);
     const client = tableClient(endpoint, key);
     const send = async (...request) => {
@@ -94,8 +97,11 @@ async function open(server, api, shard) {
   if (!shards[shard].containers.includes(container))
     await manage(server, 'POST', '/move', { container, shard });
   for (const kilobytes of KILOBYTES) await client.create(`k${kilobytes}`, fillerOf(kilobytes));
-  for (let n = 0; n < WARM_UP_WRITES; n += 64)
-    await Promise.all(Array.from({ length: 64 }, (_, at) => client.change(`k${KILOBYTES[0]}`, n + at)));
+  const warmUp = async (_, writer) => {
+    await client.create(`w${writer}`, fillerOf(1));
+    for (let n = 0; n < WARM_UP.writes; n++) await client.change(`w${writer}`, n);
+  };
+  await Promise.all(Array.from({ length: WARM_UP.writers }, warmUp));
   return { server, ...client };
 }
 
