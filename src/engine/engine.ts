@@ -124,7 +124,7 @@ interface InShard {
 
 /** What `RequestForwarder` needs of each shard. */
 interface ShardForwarding {
-  /** Sends the request to the shard's copy in `region`, which may be this one. Rejects as `Forwarder.decide`. */
+  /** Sends the request to the shard's copy in `region`, or in this one. Rejects as `Forwarder.decide`. */
   forward(shard: InShard | Place, region: string, request: ForwardedRequest): Promise<Outcome>;
   positions(shard: InShard, places: readonly Place[]): Promise<Position[]>;
   /** Whether the shard has applied its part of the positions. It waits as `reachPositions` does. */

@@ -327,7 +327,7 @@ export class RequestForwarder {
         if (this.#isHeld(subject) || !decidesNow(this.#deciderFor(subject), region)) throw homeMoved(region);
       }
       const { answer, places } = await serve(message as M, lacking);
-      return places.length === 0 ? { answer } : { answer, positions: await this.#shards.positionsOf(places) };
+      return { answer, positions: await this.#shards.positionsOf(places) };
     });
   }
 
