@@ -104,6 +104,7 @@ export {
   finish,
   finishInTurns,
   forEachSteps,
+  isSteps,
   mapSteps,
   StepCounter,
   type Steps,

@@ -43,6 +43,11 @@ export class WorkBudget {
     this.#sinceTurn += work;
   }
 
+  /** Throws if the request has timed out or was cancelled. For work that yields through another budget. */
+  check(): void {
+    this.#check?.();
+  }
+
   /** Counts work. If it returns a promise, the caller must await that. */
   spend(work: number): Promise<void> | undefined {
     this.add(work);
@@ -70,6 +75,11 @@ export class WorkBudget {
  * caller runs it to its end, so one implementation serves both kinds of caller.
  */
 export type Steps<T> = Generator<undefined, T, undefined>;
+
+/** Tells a result from the steps that lead to one. */
+export function isSteps<T>(result: T | Steps<T>): result is Steps<T> {
+  return (result as { [Symbol.toStringTag]?: string } | undefined)?.[Symbol.toStringTag] === 'Generator';
+}
 
 /** Runs the work to its end synchronously. */
 export function finish<T>(steps: Steps<T>): T {

@@ -42,6 +42,7 @@ import { CommitRecovery } from './transactions/commit-recovery.ts';
 import { OpenTransactions } from './transactions/open-transactions.ts';
 import { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { awaitWholeParts } from './transactions/whole-parts.ts';
+import { modelWrites } from './writes/write-runner.ts';
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -97,12 +98,13 @@ export function createEngine(options: EngineOptions): EngineParts {
   const { hub, retention } = createConflictJobs(options, shared);
   const keyProposals = new KeyProposals({ ...options, containers, partitions });
   const stopSharing = options.sharedBudgets?.start();
+  const timed = withDeadlines(items, runner);
   const engine: Engine = {
     get account() {
       return directory.state;
     },
     region,
-    items: withDeadlines(items, runner),
+    items: { ...timed, ...modelWrites(options, timed) },
     resources: createResources({ ...options, containers, partitions }),
     keyProposals,
     access: new AccessResources({ runtime, region, directory, seal }),

@@ -6,7 +6,7 @@
  * 1. `withConsistency` makes an operation wait as the account's consistency level demands.
  * 2. If there may be several shards, replies are held back while a transaction opens its snapshots in them.
  * 3. `DecidedOperations` makes the reply to a decided operation wait for a majority.
- * 4. `withSerialCheck` guards the operations that ask to be linearizable (`isSerial`).
+ * 4. `withSerialCheck` guards the reads that ask to be linearizable (`isSerial`).
  */
 
 import type { Containers } from './catalog/containers.ts';
@@ -22,16 +22,16 @@ import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
 import { DecidedOperations } from './forwarding/decided-operations.ts';
-import { withSerialCheck } from './forwarding/forwarded-operations.ts';
+import { demandDecider, withSerialCheck } from './forwarding/forwarded-operations.ts';
 import type { Forwarder } from './forwarding/forwarder.ts';
 import { runBatch } from './items/item-batch.ts';
 import { runBulk } from './items/item-bulk.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
 import type { Items } from './items-interface.ts';
+import type { PartitionScope } from './model-operations.ts';
 import type { AttemptFences } from './models/attempt-fences.ts';
 import { ModelReads } from './models/model-reads.ts';
-import { modifyBy, transact } from './models/model-writes.ts';
 import type { ReadName } from './operations.ts';
 import type { SnapshotServer } from './remote/snapshot-server.ts';
 import type { TokenSeal } from './requests/token-seal.ts';
@@ -42,7 +42,9 @@ import type { TransactionOperations } from './transaction-operations.ts';
 import type { CommitRecovery } from './transactions/commit-recovery.ts';
 import type { OpenTransactions } from './transactions/open-transactions.ts';
 import type { PreparedTransactions } from './transactions/prepared-transactions.ts';
+import { shardAttempts } from './transactions/shard-attempts.ts';
 import { transactionOperations } from './transactions/transaction-steps.ts';
+import type { WriteAttempts } from './writes/write-attempts.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
 export interface SharedParts {
@@ -97,14 +99,20 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     commitTimeoutMs: operationTimeoutMs,
     extraMs: options.lease?.extraMs,
   });
+  const deciding = { ...options, containers };
+  const writing = {
+    ...context,
+    prepared,
+    demandDecider: (scope: PartitionScope) => demandDecider(deciding, scope),
+  };
   const core = {
     ...coreReads(options, shared, context, forwarder),
     ...coreWrites(context, scripts),
+    ...shardAttempts(writing),
     ...transactionOperations({
-      ...context,
+      ...writing,
       gate,
       transactions,
-      prepared,
       recovery,
       rolledBack,
       lacksParts: options.lacksParts,
@@ -117,7 +125,7 @@ export function createItems(options: EngineOptions, shared: SharedParts, forward
     scripts,
     guard,
     decided,
-    items: withSerialCheck(decided.around(held), { ...options, containers }),
+    items: withSerialCheck(decided.around(held), deciding),
   };
 }
 
@@ -167,7 +175,7 @@ function coreReads(
 function coreWrites(
   context: ItemContext,
   scripts: ScriptOperations,
-): Omit<Items, ReadName | keyof TransactionOperations> {
+): Omit<Items, ReadName | keyof TransactionOperations | keyof WriteAttempts> {
   const { items } = context;
   return {
     create: (write) =>
@@ -190,7 +198,5 @@ function coreWrites(
     batch: (request) => runBatch(context, request),
     bulk: (request) => runBulk(context, request),
     deletePartitionKey: (scope) => deletePartitionKey(context, scope),
-    modify: (target, change) => modifyBy((body) => transact(context, target, body), target, change),
-    transact: (scope, body) => transact(context, scope, body),
   };
 }

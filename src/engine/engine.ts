@@ -15,7 +15,7 @@ import type { KeyProposals } from './catalog/unique-key-proposal.ts';
 import type { Conflicts } from './conflicts/conflict-feed.ts';
 import type { LongRequests } from './forwarding/long-requests.ts';
 import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
-import type { Items } from './items-interface.ts';
+import type { EngineItems } from './items-interface.ts';
 import type { ContainerPath, ContainerUsage, RequestContext, ResultHead } from './messages.ts';
 
 /** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
@@ -136,7 +136,7 @@ export interface Engine {
   readonly account: AccountState;
   /** Name of the region that this engine serves. */
   readonly region: string;
-  readonly items: Items;
+  readonly items: EngineItems;
   readonly resources: Resources;
   /** Absent from an engine that routes to shards. */
   readonly keyProposals?: KeyProposals;

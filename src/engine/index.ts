@@ -1,11 +1,12 @@
 /**
- * A region's operations as plain data: the one interface through which every API reads and writes.
+ * A region's operations: the one interface through which every API reads and writes.
  *
  * Five wire protocols share the same items, and each request must be routed to its shard, bounded by a
  * deadline, charged and rate limited, and served at the account's consistency level. The engine does all of
  * that once, so an API only decodes requests and encodes results.
  *
  * `operations.ts` lists the item operations, and each layer wraps that whole list. From the outside in:
+ * - `writes` runs the body of a `modify` or `transact`, and repeats it until it commits.
  * - `routing` sends an operation to the shard that holds its keys, if the account has several shards.
  * - `requests` applies the deadline and counts the outcome; `throughput` charges the budget.
  * - `consistency` waits for session tokens, leases and commits, or forwards to another region.
@@ -54,7 +55,7 @@ export {
   withForwardableWrites,
 } from './forwarding/request-forwarder.ts';
 export { ResponseBudget } from './items/response-budget.ts';
-export type { Items, OtherShards } from './items-interface.ts';
+export type { EngineItems, Items, OtherShards } from './items-interface.ts';
 export type {
   BatchOperation,
   BatchOperationResult,
@@ -82,6 +83,7 @@ export type {
   TriggerNames,
 } from './messages.ts';
 export type {
+  Body,
   Change,
   ColumnRequest,
   IdRange,
@@ -103,23 +105,23 @@ export type {
 export type { FenceCopy } from './models/attempt-fences.ts';
 export { mapScanPage } from './models/column-page.ts';
 export type { PartitionVersion } from './models/container-versions.ts';
-export { WRITE_WORK, withYields } from './models/long-transaction.ts';
+
 export { nearestRows } from './models/nearest-scan.ts';
 export type { IndexTraits, SortedBranch, SortedRequest } from './models/sorted-request.ts';
 export { defineItems, isReadOperation, operationOf } from './operations.ts';
-export { REPEAT } from './requests/callback-errors.ts';
+
 export { refusalCharge } from './requests/charge.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export type { OperationCounts } from './requests/meter.ts';
 export { isOverload } from './requests/overload.ts';
 export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
+export { decodeError, encodeError, type WireError } from './requests/wire-error.ts';
 export { growingEngine } from './routing/growing-engine.ts';
 export { LeaseGate, type ShardLease } from './routing/lease-gate.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
 export type { ShardCall, ShardOutcome, ShardTransport } from './routing/shard-calls.ts';
 export { shardFor } from './routing/shard-router.ts';
 export { ShardServer } from './routing/shard-server.ts';
-export { decodeError, encodeError, type WireError } from './routing/wire-error.ts';
 export {
   checkStrictly,
   imitatesAzure,

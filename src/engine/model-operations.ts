@@ -1,7 +1,7 @@
 /**
  * The item operations on which the Table, MongoDB, Cassandra and Gremlin APIs are built. These APIs, the
  * *models*, store their rows as JSON items, and need two things that the NoSQL API lacks: an atomic
- * read-modify-write with a callback (`modify`, `transact`), and reads by a filter in place of SQL (`scan`).
+ * read-modify-write with a *body* (`ModelWrites`), and reads by a filter in place of SQL (`scan`).
  *
  * A client may send a write again when it has lost the reply. A `RetryKey` names the client's session,
  * command and statement, and the partition stores the write's result under it. Two *attempts* of one command
@@ -9,7 +9,7 @@
  * attempt write.
  *
  * SQL's logic of undefined values and its limit of ten patch operations do not fit these languages. A
- * callback runs and commits in one synchronous step, so it needs no lock. A `Filter` is plain data, so a scan
+ * body commits only if what it has read is unchanged, so it needs no lock. A `Filter` is plain data, so a scan
  * can be forwarded to another region. Where no index proves a match, the engine tests the item, which the API
  * then reads again. Pages and counts are therefore exact, except with word, spatial and regular expression
  * conditions.
@@ -38,7 +38,6 @@ import type {
   FeedResult,
   FeedScope,
   InTransaction,
-  ItemResult,
   RequestContext,
   ResultHead,
 } from './messages.ts';
@@ -119,7 +118,7 @@ export type Change = KeepChange | DeleteChange | PutChange;
 export interface PartitionScope extends RequestContext {
   readonly path: ContainerPath;
   readonly partitionKey: PartitionKey;
-  /** The callback also finds the older items that a unique key hides. */
+  /** The body also finds the older items that a unique key hides. */
   readonly findsHidden?: boolean | undefined;
   /** Only its builder may write to a global secondary index, and give a `ttl` from `ttlUntil`. */
   readonly isIndexBuilder?: boolean;
@@ -139,7 +138,7 @@ export interface PartitionScope extends RequestContext {
 }
 
 export interface Retried extends ResultHead {
-  /** Set if the operation was a retry. Its callback then had no effect. */
+  /** Set if the operation was a retry. Its body then had no effect. */
   readonly earlier?: EarlierOutcome | undefined;
 }
 
@@ -182,7 +181,7 @@ export interface ModifyTarget extends PartitionScope {
   readonly id: string;
 }
 
-/** Valid only during the `transact` callback. */
+/** Valid only during one run of a body. */
 export interface ItemTransaction {
   /** Sees the transaction's own writes. */
   get(id: string): Item | undefined;
@@ -194,11 +193,9 @@ export interface ItemTransaction {
   /**
    * Calls `listener` once the shard has applied the writes in memory, before they are durable. It is for a
    * caller that then writes again: the log keeps the order, and waits briefly so that both share a sync.
-   * Absent if the shard is in another process.
+   * Absent in a draft, whose commit is known only once it is durable.
    */
   whenApplied?(listener: () => void): void;
-  /** Use `withYields`. Absent if the transaction cannot yield. */
-  postpone?<T>(steps: Steps<T>): T;
 }
 
 export interface ReadManyRequest extends RequestContext, InTransaction {
@@ -336,18 +333,19 @@ export interface ScanResult extends FeedResult {
 }
 
 /**
- * Callbacks are synchronous and must be repeatable: only the last run counts, and with several shards earlier
- * runs may see items as missing or outdated. An error of the last run aborts the operation and reaches the
- * caller. Read the etag and time of a written item only after the operation has resolved.
+ * Decides a write: at once, or in steps if that may take long. It must be repeatable: only the last run
+ * counts, and earlier runs may see items as missing or outdated. An error of the last run aborts the write and
+ * reaches the caller. Read the etag and time of a written item only after the write has resolved. Of each
+ * item, only the result of the last write has them.
  */
+export type Body<Input, T> = (input: Input) => T | Steps<T>;
+
+export interface Valued<T> {
+  /** What the body has returned. Meaningless for a retry: see `Retried.earlier`. */
+  readonly value: T;
+}
+
 export interface ModelOperations {
-  /**
-   * Atomic read-modify-write. The status is 201 (created), 200 (replaced), 204 (deleted) or 304 (nothing
-   * written); `body` and `etag` describe the item afterwards, if it exists.
-   */
-  modify(target: ModifyTarget, change: (current: Item | undefined) => Change): Promise<ItemResult & Retried>;
-  /** Commits all writes of `body` as one log entry. */
-  transact(scope: PartitionScope, body: (transaction: ItemTransaction) => void): Promise<Retried>;
   readRetry(request: RetryRequest): Promise<RetryResult>;
   readMany(request: ReadManyRequest): Promise<ReadManyResult>;
   scan(request: ScanRequest): Promise<ScanResult>;

@@ -35,9 +35,8 @@ export const OPERATIONS = {
   replace: { isRead: false, isLongRunning: false },
   patch: { isRead: false, isLongRunning: false },
   delete: { isRead: false, isLongRunning: false },
-  modify: { isRead: false, isLongRunning: false },
-  transact: { isRead: false, isLongRunning: false },
-  transactMany: { isRead: false, isLongRunning: false },
+  attempt: { isRead: false, isLongRunning: false },
+  replay: { isRead: false, isLongRunning: false },
   beginTransaction: { isRead: true, isLongRunning: false },
   alignTransaction: { isRead: true, isLongRunning: false },
   releaseReplies: { isRead: true, isLongRunning: false },
@@ -64,7 +63,7 @@ export interface OperationRequest extends RequestContext {
   readonly triggers?: TriggerNames;
 }
 
-/** Any operation, as a layer sees it. `argument` is the body or the callback, if the operation has one. */
+/** Any operation, as a layer sees it. `argument` is the item, the work or the draft, if the operation has one. */
 export type Operation<R extends ResultHead = ResultHead> = (
   request: OperationRequest,
   argument?: unknown,

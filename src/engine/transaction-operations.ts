@@ -2,7 +2,7 @@
  * Transactions over several logical partitions: of one shard (decision 133), or of several (decision 197). A
  * *shard* is a group of partitions with its own log, so only writes within one shard can commit in one step.
  *
- * There are two forms. `transactMany` runs a callback and commits its writes. An *open transaction* lasts for
+ * There are two forms. `transactMany` runs a body and commits its writes. An *open transaction* lasts for
  * many requests: it begins with a snapshot, *stages* writes in the shard's memory, and commits them at the
  * end.
  *
@@ -13,7 +13,14 @@
 import type { CommitDecision, Participant, RequiredPart, RetryKey, Vote } from '../partition/index.ts';
 import type { EpkRange, PartitionKey } from '../resource/index.ts';
 import type { ContainerPath, FeedResult, RequestContext, ResultHead } from './messages.ts';
-import type { Change, ItemTransaction, ModifyTarget, PartitionScope, Retried } from './model-operations.ts';
+import type {
+  Body,
+  Change,
+  ItemTransaction,
+  ModifyTarget,
+  PartitionScope,
+  Retried,
+} from './model-operations.ts';
 
 export type LogicalPartition = Pick<PartitionScope, 'path' | 'partitionKey' | 'intendedContainerRid'>;
 
@@ -25,6 +32,8 @@ export interface JointScope extends PartitionScope {
   /** An open transaction whose locks do not block the writes. The commit releases them. */
   readonly reserver?: string;
 }
+
+export type JointBody<T> = Body<readonly ItemTransaction[], T>;
 
 /** The head is that of the first logical partition, with the charge of all. */
 export interface JointResult extends Retried {
@@ -142,16 +151,6 @@ export interface FinishRequest extends OpenTransactionRequest, LogicalPartition 
  * once the shard has lost it: by a restart, a failover, a move of the partition, its age or lack of memory.
  */
 export interface TransactionOperations {
-  /**
-   * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
-   * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
-   * keep them together in the containers of `hasJointCommits`.
-   * In several shards (see `shardFor`) they commit in two phases, each shard with a time of its own. Only
-   * the logical partitions, `retry` and `afterTime` of the scope count then. The callback's writes never
-   * throw: the call itself rejects with a violation of a unique key.
-   * @throws DatabaseError `BadRequest` for several shards with a `reserver`.
-   */
-  transactMany(scope: JointScope, body: (parts: readonly ItemTransaction[]) => void): Promise<JointResult>;
   /** Idempotent. */
   beginTransaction(request: BeginRequest): Promise<BeginResult>;
   /**

@@ -6,6 +6,7 @@ import { findRegion } from '../../account/index.ts';
 import { WorkBudget } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import type {
+  Body,
   Change,
   ContainerPath,
   Destination,
@@ -134,8 +135,9 @@ export interface SessionTable {
   expire(nowMs: number): void;
 }
 
-/** A statement's effect on a document: returns the change, and the document after it. */
-export type Modification = (item: Buffer | undefined) => readonly [Change, Doc | undefined];
+/** A statement's effect on a document: the change, and the document after it. */
+export type Modified = readonly [Change, Doc | undefined];
+export type Modification = Body<Buffer | undefined, Modified>;
 
 /** What a statement may do with its transaction; see session/transaction.ts. */
 export interface OpenTransaction {

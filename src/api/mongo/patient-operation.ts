@@ -1,4 +1,4 @@
-import type { Engine, Items, RequestContext } from '../../engine/index.ts';
+import type { Engine, EngineItems, RequestContext } from '../../engine/index.ts';
 import { retry, sleep } from '../../runtime/index.ts';
 import { Admission, isThrottled, RETRY_LIMITS_MS, retryDelayMs } from '../protocol/index.ts';
 import type { Doc } from './bson/index.ts';
@@ -71,16 +71,16 @@ function engineThrough(
   /** Each attempt has its own deadline. */
   const redated = <R extends RequestContext>(request: R): R =>
     request.requestedAtMs === undefined ? request : { ...request, requestedAtMs: runtime.monotonicMs() };
-  const passed: Items = {
+  const passed: EngineItems = {
     ...items,
     scan: (request) => run(() => items.scan(request)),
     readMany: (request) => run(() => items.readMany(redated(request))),
     changes: (request) => run(() => items.changes(request)),
-    transact: (scope, body) => run(() => items.transact(scope, body)),
-    transactMany: (scope, body) => run(() => items.transactMany(scope, body)),
+    transact: (scope, body, budget) => run(() => items.transact(scope, body, budget)),
+    transactMany: (scope, body, budget) => run(() => items.transactMany(scope, body, budget)),
     prepareTransaction: (request) => run(() => items.prepareTransaction(request)),
     commitTransaction: (request) => run(() => items.commitTransaction(request)),
-    modify: (target, change) => run(() => items.modify(target, change)),
+    modify: (target, change, budget) => run(() => items.modify(target, change, budget)),
   };
   return {
     ...engine,

@@ -1,8 +1,8 @@
 /** Commits the authorized writes of one request, in the region that decides them. */
 
-import { finish, mapSteps, WORK_PER_TURN } from '../../base/index.ts';
-import type { Destination, ItemTransaction, PartitionScope, Served } from '../../engine/index.ts';
-import { decodeError, encodeError, type WireError, withYields } from '../../engine/index.ts';
+import { mapSteps, WORK_PER_TURN } from '../../base/index.ts';
+import type { Destination, PartitionScope, Served } from '../../engine/index.ts';
+import { decodeError, encodeError, type WireError } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
 import type { ApiContext } from '../protocol/index.ts';
@@ -19,9 +19,6 @@ import {
   type Write,
   writeResponse,
 } from './writes.ts';
-
-/** An entity may have a megabyte, which takes milliseconds to merge. */
-const YIELDING_WRITES_MIN = 8;
 
 type PlainWrite = Omit<Write, 'exchange'>;
 
@@ -139,16 +136,13 @@ async function commitHere(
     );
     return { charge: result.charge, stored: [result] };
   }
-  let stored: Stored[] = [];
-  const writeAll = (transaction: ItemTransaction): void => {
-    const steps = mapSteps([...writes.entries()], WORK_PER_TURN, ([index, write]) => {
+  const { charge, value: stored } = await engine.items.transact(scope, (transaction) =>
+    mapSteps([...writes.entries()], WORK_PER_TURN, ([index, write]) => {
       onWrite?.(index);
       const id = idOf(write.key.rowKey);
       return transaction.write(id, decide(write, transaction.get(id), 'transaction'));
-    });
-    stored = writes.length < YIELDING_WRITES_MIN ? finish(steps) : withYields(transaction, steps);
-  };
-  const { charge } = await engine.items.transact(scope, writeAll);
+    }),
+  );
   return { charge, stored };
 }
 

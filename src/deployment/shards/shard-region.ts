@@ -77,7 +77,9 @@ export class ShardRegion {
         onFault,
       });
       const routed = createRoutedEngine({ ...options, runtime });
-      return directory.state.shard === undefined ? growingEngine(engine, routed, gate) : routed;
+      return directory.state.shard === undefined
+        ? growingEngine({ ...options, runtime }, engine, routed, gate)
+        : routed;
     };
     this.directory = directory;
     this.local = new LocalRegion(

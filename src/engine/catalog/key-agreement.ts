@@ -16,7 +16,7 @@ import { VersionVector } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import { type Cancel, type Runtime, sleep } from '../../runtime/index.ts';
-import { decodeError, type WireError } from '../routing/wire-error.ts';
+import { decodeError, type WireError } from '../requests/wire-error.ts';
 
 /** A shard withdraws a proposal that nobody has renewed for this long. */
 export const PROPOSAL_MS = 30_000;

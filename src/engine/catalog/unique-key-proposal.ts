@@ -19,7 +19,7 @@ import type { ModelUniqueKey } from '../../resource/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
 import { ownRecords } from '../feeds/feed-sources.ts';
 import type { ContainerPath } from '../messages.ts';
-import { encodeError } from '../routing/wire-error.ts';
+import { encodeError } from '../requests/wire-error.ts';
 import { awaitRevision } from './await-revision.ts';
 import type { Containers } from './containers.ts';
 import {

@@ -48,8 +48,8 @@ export function withConsistency(inner: Items, guard: ConsistencyGuard, poll: Pol
     readRetry: inner.readRetry,
     logMarks: inner.logMarks,
     logHeads: inner.logHeads,
-    transact: (scope, body) => guard.withLease(() => inner.transact(scope, body), scope),
-    transactMany: (scope, body) => guard.withLease(() => inner.transactMany(scope, body), scope),
+    attempt: (scope, work) => guard.withLease(() => inner.attempt(scope, work), scope),
+    replay: (scope, attempt) => guard.withLease(() => inner.replay(scope, attempt), scope),
     // The steps of a commit across shards have no guard. Its second phase waits for the other regions, and
     // waiting in these steps would keep earlier commits from reaching them.
     prepareTransaction: inner.prepareTransaction,

@@ -13,7 +13,6 @@ import type { EngineOptions } from '../engine-options.ts';
 import type { Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import { type Operation, type OperationRequest, operationOf } from '../operations.ts';
-import { isRepeated } from '../requests/callback-errors.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { CommitRequest, FinishRequest, JointResult } from '../transaction-operations.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
@@ -41,10 +40,10 @@ interface Awaiting {
 
 const WRITES = [
   ...['create', 'upsert', 'replace', 'patch', 'delete', 'batch', 'bulk', 'deletePartitionKey'],
-  ...['modify', 'transact', 'transactMany'],
+  ...['attempt', 'replay'],
 ] as (keyof Items)[];
 
-/** Errors with these statuses reveal nothing of the stored items. */
+/** Errors with these statuses reveal nothing to a client. An attempt that will be repeated has 449. */
 const TELLING_NOTHING: readonly number[] = [403, 408, 410, 429, 449, 503];
 
 /** An unconfirmed answer leaves this long before the deadline, which would replace it by an error. */
@@ -158,8 +157,6 @@ export class DecidedOperations {
     const { path, partitionKey } = awaiting.subject;
     const answer = await running.catch(async (error: unknown) => {
       if (error instanceof DatabaseError && TELLING_NOTHING.includes(error.kind.status)) throw error;
-      // No client learns what this attempt has read. The next one reads it again, and is confirmed.
-      if (isRepeated(error)) throw error;
       const containerRid = this.#options.directory.findContainer(path.database, path.container)?.rid ?? '';
       const range = error instanceof ResultError ? error.head : { containerRid };
       throw (await this.#confirm(awaiting, [range], false)) ? error : unconfirmed(awaiting);

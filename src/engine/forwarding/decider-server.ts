@@ -4,10 +4,8 @@ import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Items } from '../items-interface.ts';
 import type { BatchResult } from '../messages.ts';
 import type { OperationRequest } from '../operations.ts';
-import { rethrowUnwrapped, wrappingErrors } from '../requests/callback-errors.ts';
-import { replay } from '../routing/optimistic-transaction.ts';
-import { transactAsOne } from '../routing/shard-calls.ts';
-import { encodeError, withErrors } from '../routing/wire-error.ts';
+import { encodeError, withErrors } from '../requests/wire-error.ts';
+import { verdictToSend } from '../routing/shard-calls.ts';
 import { RETRY_SHARE } from './deciders.ts';
 import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
 import { unreached } from './forwarder.ts';
@@ -77,12 +75,9 @@ async function commit(
   { scope, attempt, sender = { region: '', holdMs: 0 } }: ForwardedAttempt,
 ): Promise<Outcome> {
   const { operations, holds } = options;
-  const run = transactAsOne(operations);
-  const transact: Items['transact'] = (within, body) =>
-    run(within, wrappingErrors(body)).catch(rethrowUnwrapped);
   await holds.turnOf(sender.region, scope);
   try {
-    const verdict = await replay({ transact }, scope, attempt);
+    const verdict = await verdictToSend(operations.replay(scope, attempt));
     if (verdict.corrections.size === 0) holds.release(sender.region, scope);
     else if (sender.holdMs > 0) holds.take(sender.region, scope, sender.holdMs);
     const { others = [] }: Subject = scope;

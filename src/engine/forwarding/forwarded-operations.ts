@@ -2,28 +2,23 @@
  * Runs each operation of a shard in the region that decides it: the container's home, the serial region, or
  * for a forwardable write in a read region, the write region.
  *
- * An operation that is plain data travels whole. The callback of a transaction cannot travel, so the APIs
- * that have callbacks forward their requests before they get here; see request-forwarder.ts. What is left
- * runs its callback here, and the decider commits the result if its reads still hold: background jobs, and
- * the rest of a request that a handover has overtaken.
+ * An operation that is plain data travels whole. The body of a write cannot travel, so the APIs that have
+ * bodies forward their requests before they get here; see request-forwarder.ts. For what is left, a draft
+ * travels: background jobs, and the rest of a request that a handover has overtaken.
  */
 import { type Decider, deciderOf, demandWriteRole, isGone, takesWrites } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
-import { CooperativeScheduler } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import type { Items } from '../items-interface.ts';
-import type { BatchResult, ResultHead } from '../messages.ts';
-import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
-import { modifyBy } from '../models/model-writes.ts';
+import type { BatchResult } from '../messages.ts';
+import type { PartitionScope } from '../model-operations.ts';
 import { isReadOperation, type OperationRequest } from '../operations.ts';
-import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
-import { ContendedItems } from '../routing/contended-items.ts';
-import { asParts } from '../routing/joint-calls.ts';
-import { type Attempt, OptimisticTransaction, type Verdict } from '../routing/optimistic-transaction.ts';
-import { decodeError, withErrors } from '../routing/wire-error.ts';
-import type { JointResult } from '../transaction-operations.ts';
+import { MISPLACED } from '../requests/uncommitted.ts';
+import { decodeError, withErrors } from '../requests/wire-error.ts';
+import { demandFit } from '../routing/message-size.ts';
+import { type Attempt, bodiesOf, type Replayed, replayedOf } from '../writes/draft.ts';
 import {
   decidesNow,
   homedPartitions,
@@ -31,7 +26,6 @@ import {
   isHomeMoved,
   isRefusal,
   otherHome,
-  RETRY_SHARE,
   untilDecided,
 } from './deciders.ts';
 import { answerOf, type Forwarder } from './forwarder.ts';
@@ -46,13 +40,11 @@ export interface ForwardingOptions extends PositionOptions {
   readonly forwarder: Forwarder;
 }
 
-type Body = (transaction: ItemTransaction) => void;
 type Run<R, G, A> = (request: R, argument: G) => Promise<A>;
 /** Runs an operation in another region. `sinceMs` is when its request arrived. */
 type Remote<R, G, A> = (request: R, argument: G, to: Decider, sinceMs: number) => Promise<A>;
 
-const RETRY_AFTER_MS = 50;
-/** A hold lasts three round trips, and at least long enough for a busy sender to run its callback. */
+/** A hold lasts three round trips, and at least long enough for a busy sender to run its body. */
 const HOLD_TRIPS = 3;
 const HOLD_MS_MIN = 100;
 const ANY_WRITER = { kind: 'writer' } as const;
@@ -89,7 +81,7 @@ function isSerialRead({ gate }: ForwardingOptions, { isSerial }: OperationReques
   return isSerial === true && gate.kind !== 'strong';
 }
 
-/** Refuses serial operations outside the region that decides them. Only they need that fence. */
+/** Refuses serial reads outside the region that decides them. Only they need that fence. */
 export function withSerialCheck(inner: Items, options: ForwardingOptions): Items {
   const checked = <R extends OperationRequest, A>(read: Run<R, void, A>): Run<R, void, A> => {
     const serially = async (request: R): Promise<A> => {
@@ -98,29 +90,14 @@ export function withSerialCheck(inner: Items, options: ForwardingOptions): Items
     };
     return (request) => (isSerialRead(options, request) ? serially(request) : read(request));
   };
-  return {
-    ...inner,
-    scan: checked(inner.scan),
-    readMany: checked(inner.readMany),
-    transact(scope, body) {
-      if (scope.isSerial !== true) return inner.transact(scope, body);
-      // Check in the step that writes, so that no write follows the report that a successor catches up to.
-      return inner.transact(scope, (transaction) => {
-        demandDecider(options, scope);
-        body(transaction);
-      });
-    },
-  };
+  return { ...inner, scan: checked(inner.scan), readMany: checked(inner.readMany) };
 }
 
 export class ForwardedOperations {
   readonly #options: ForwardingOptions;
-  readonly #contended = new ContendedItems();
-  readonly #scheduler: CooperativeScheduler;
   readonly #outages: Outages;
 
   constructor(options: ForwardingOptions) {
-    this.#scheduler = new CooperativeScheduler(options.runtime);
     this.#options = options;
     this.#outages = new Outages(options.runtime);
   }
@@ -128,8 +105,8 @@ export class ForwardedOperations {
   around(inner: Items, holds: PartitionHolds): Items {
     const inTurn =
       <R extends PartitionScope, G, A>(run: Run<R, G, A>): Run<R, G, A> =>
-      (scope, callback) =>
-        holds.turnOf(this.#options.region, scope)?.then(() => run(scope, callback)) ?? run(scope, callback);
+      (scope, work) =>
+        holds.turnOf(this.#options.region, scope)?.then(() => run(scope, work)) ?? run(scope, work);
     const [scan, readMany] = [this.whole('scan', inner.scan), this.whole('readMany', inner.readMany)];
     const [batch, readRetry] = [this.whole('batch', inner.batch), this.whole('readRetry', inner.readRetry)];
     const isSerial = (read: OperationRequest): boolean => isSerialRead(this.#options, read);
@@ -148,15 +125,8 @@ export class ForwardedOperations {
       readMany: (request) => (isSerial(request) ? readMany(request) : inner.readMany(request)),
       // A claim counts only in the region that commits the write.
       readRetry: (request) => (request.claim === undefined ? inner.readRetry(request) : readRetry(request)),
-      transact: this.#routed(inTurn(inner.transact), (...all) => this.#transactIn(...all)),
-      modify: this.#routed(inTurn(inner.modify), (target, change, ...rest) =>
-        modifyBy((body) => this.#transactIn(target, body, ...rest), target, change),
-      ),
-      transactMany: this.#routed(
-        inTurn(inner.transactMany),
-        (scope, body, ...rest) =>
-          this.#transactIn(scope, (whole) => body(asParts(scope, whole)), ...rest) as Promise<JointResult>,
-      ),
+      attempt: this.#routed(inTurn(inner.attempt), () => Promise.reject(MISPLACED)),
+      replay: this.#routed(inTurn(inner.replay), (...all) => this.#replayIn(...all)),
     };
   }
 
@@ -228,33 +198,24 @@ export class ForwardedOperations {
     return others?.some((other) => this.#hasHome(other)) === true;
   }
 
-  async #transactIn(scope: PartitionScope, body: Body, to: Decider, sinceMs: number): Promise<ResultHead> {
-    const { runtime, directory, region, forwarder, operationTimeoutMs } = this.#options;
-    // The first attempt only guesses the items, so its failure is no sign of contention.
-    let holdMs = 0;
-    const send = async (attempt: Attempt): Promise<Verdict> => {
-      const elapsedMs = runtime.monotonicMs() - sinceMs;
-      if (elapsedMs >= operationTimeoutMs * RETRY_SHARE) throw overloaded('contention', RETRY_AFTER_MS);
-      const { revision } = directory.state;
-      const question = {
-        kind: 'write',
-        scope: undated(scope),
-        attempt,
-        revision,
-        elapsedMs,
-        sender: { region, holdMs },
-      } as const;
-      const outcome = await forwarder.decide(to.region, question);
-      holdMs = HOLD_MS_MIN + HOLD_TRIPS * (runtime.monotonicMs() - sinceMs - elapsedMs);
-      const answer = answerOf(outcome) as AttemptAnswer;
-      if ('error' in answer) throw decodeError(answer.error);
-      const { corrections, head } = answer.verdict;
-      if (corrections.size === 0) await this.#awaitApplied(to, outcome, head);
-      return answer.verdict;
-    };
-    const transaction = new OptimisticTransaction(this.#scheduler);
-    const head = await this.#contended.commit(scope, transaction, () => transaction.attempt(body, send));
-    return { ...head, basedOn: 0 };
+  async #replayIn(scope: PartitionScope, attempt: Attempt, to: Decider, sinceMs: number): Promise<Replayed> {
+    const { runtime, directory, region, forwarder } = this.#options;
+    demandFit(bodiesOf(attempt));
+    // The first draft only guesses the items, so its failure is no sign of contention.
+    const holdMs = attempt.previousMs === undefined ? 0 : HOLD_MS_MIN + HOLD_TRIPS * attempt.previousMs;
+    const outcome = await forwarder.decide(to.region, {
+      kind: 'write',
+      scope: undated(scope),
+      attempt,
+      revision: directory.state.revision,
+      elapsedMs: runtime.monotonicMs() - sinceMs,
+      sender: { region, holdMs },
+    });
+    const answer = answerOf(outcome) as AttemptAnswer;
+    if ('error' in answer) throw decodeError(answer.error);
+    const { corrections, head } = answer.verdict;
+    if (corrections.size === 0) await this.#awaitApplied(to, outcome, head);
+    return { ...replayedOf(answer.verdict), basedOn: 0 };
   }
 
   async #awaitApplied(from: Decider, outcome: Outcome, head: Position | undefined): Promise<void> {

@@ -19,7 +19,7 @@ import type { KeyAnswer, KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
 import type { FeedResult, ItemResult } from '../messages.ts';
 import { isReadOperation, type ReadName } from '../operations.ts';
-import { decodeError } from '../routing/wire-error.ts';
+import { decodeError } from '../requests/wire-error.ts';
 import { DeciderRoutes, PATIENCE_MS, type RelayedCall, type Sent } from './decider-routes.ts';
 import type { DeciderQuestion, Outcome } from './questions.ts';
 

@@ -13,7 +13,7 @@ import {
 import type { KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
 import { isReadOperation, operationOf, type ReadName } from '../operations.ts';
-import { encodeError, type WireError } from '../routing/wire-error.ts';
+import { encodeError, type WireError } from '../requests/wire-error.ts';
 import { type HEARTBEAT, STOPPING } from './decider-link.ts';
 import type { RelayedCall } from './decider-routes.ts';
 import type { ForwardedCall, Forwarder } from './forwarder.ts';

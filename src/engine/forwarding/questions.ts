@@ -3,8 +3,8 @@ import type { PartitionKey } from '../../resource/index.ts';
 import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import type { OperationRequest } from '../operations.ts';
-import type { Attempt, Verdict } from '../routing/optimistic-transaction.ts';
-import type { WireError } from '../routing/wire-error.ts';
+import type { WireError } from '../requests/wire-error.ts';
+import type { Attempt, Verdict } from '../writes/draft.ts';
 
 /** A container, or one of its logical partitions. */
 export interface Place {
@@ -40,7 +40,7 @@ export interface ForwardedOperation {
   readonly elapsedMs?: number;
 }
 
-/** One run of a transaction's callback; see `OptimisticTransaction`. */
+/** One run of a write's body; see writes/draft.ts. */
 export interface ForwardedAttempt extends Pick<ForwardedOperation, 'revision' | 'elapsedMs'> {
   readonly kind: 'write';
   readonly scope: PartitionScope;

@@ -413,9 +413,9 @@ export function withForwardableWrites(engine: Engine): Engine {
     items: {
       ...items,
       create: (write) => items.create({ isForwardable: true, ...write }),
-      modify: (target, change) => items.modify({ isForwardable: true, ...target }, change),
-      transact: (scope, body) => items.transact({ isForwardable: true, ...scope }, body),
-      transactMany: (scope, body) => items.transactMany({ isForwardable: true, ...scope }, body),
+      modify: (target, ...rest) => items.modify({ isForwardable: true, ...target }, ...rest),
+      transact: (scope, ...rest) => items.transact({ isForwardable: true, ...scope }, ...rest),
+      transactMany: (scope, ...rest) => items.transactMany({ isForwardable: true, ...scope }, ...rest),
     },
   };
 }

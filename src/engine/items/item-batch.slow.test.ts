@@ -105,7 +105,7 @@ describe('a batch', () => {
     expect(await read(a, 'gone')).toBeDefined();
   });
 
-  test('yields during a slow condition, and refuses one on an item that the batch wrote', async () => {
+  test('yields during a slow condition, also on an item that the batch wrote', async () => {
     const list = Array.from({ length: 60 }, (_, i) => i);
     const long =
       'EXISTS(SELECT VALUE 1 FROM x IN c.list JOIN y IN c.list JOIN z IN c.list WHERE x + y + z < 0)';
@@ -125,7 +125,27 @@ describe('a batch', () => {
     expect(statuses(answer)).toEqual([201, 200, 200]);
     expect(answer.results[1]).toMatchObject({ etag: (await read(a, 'x'))?._etag });
     const own = await run({ kind: 'upsert', body: text({ id: 'x', pk: 'p', v: 1, list }) }, patch('x'));
-    expect(statuses(own)).toEqual([424, 'BadRequest']);
+    expect(statuses(own)).toEqual([200, 200]);
+  });
+
+  test('checks a slow condition again after a merge, also with a write that has lost', async () => {
+    const list = Array.from({ length: 60 }, (_, i) => i);
+    const target = { path: PATH, partitionKey: ['p'], id: 'x' };
+    const set = (path, value, more = {}) => text({ operations: [{ op: 'set', path, value }], ...more });
+    await run(create('x', { seats: 1, list }));
+    await b.pull(a);
+    await b.items.patch(target, set('/seats', 0));
+    await a.items.patch(target, set('/other', 1));
+    await a.items.patch(target, set('/other', 2));
+    deployment.clockReadMs = 0.1;
+    const long =
+      'EXISTS(SELECT VALUE 1 FROM x IN c.list JOIN y IN c.list JOIN z IN c.list WHERE x + y + z < 0)';
+    const condition = `FROM c WHERE c.seats = 1 AND NOT ${long}`;
+    const sale = a.items.patch(target, set('/sold', true, { condition })).catch((error) => error);
+    await run(create('other'));
+    await a.pull(b);
+    expect(await read(a, 'x')).toMatchObject({ seats: 0, other: 2 });
+    expect(await sale).toMatchObject({ code: 'PreconditionFailed' });
   });
 
   test('is refused if an item has another partition key', async () => {
@@ -251,10 +271,14 @@ describe('a batch that patches a large item again and again', () => {
   });
 
   test('is retried when another write changes an item that it read', async () => {
-    const [answer, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
-    expect(answer.isCommitted).toBe(true);
-    expect(JSON.parse(String((other.results[0] as ItemResult).body)).n).toBe(1);
-    expect((await read(a, 'x'))?.n).toBe(12);
+    const upsert: BatchOperation = { kind: 'upsert', body: text({ id: 'x', pk: 'p', n: 100 }) };
+    await Promise.all([run(...patches), meanwhile(() => run(upsert))]);
+    expect((await read(a, 'x'))?.n).toBe(111);
+  });
+
+  test('makes another patch of that item wait', async () => {
+    const [, other] = await Promise.all([run(...patches), meanwhile(() => run(patch))]);
+    expect(JSON.parse(String((other.results[0] as ItemResult).body)).n).toBe(12);
   });
 
   test('does not fail on an inconsistent mix of reads from before and after another write', async () => {

@@ -1,7 +1,6 @@
 import type { Directory, PartitionRecord } from '../../account/index.ts';
-import { assert, finish, finishInTurns, type Steps, WORK_PER_UNIT } from '../../base/index.ts';
+import { assert, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { ENTRY_BYTES_MAX } from '../../log/index.ts';
 import { itemKey, type StoredPut, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
 import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
@@ -19,6 +18,9 @@ import type {
 } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge, refusalCharge, totalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { BYTE_WORK, type Contender } from '../writes/contention.ts';
+import { StepRun } from '../writes/step-run.ts';
+import type { YieldingWrites } from '../writes/yielding-writes.ts';
 import { BatchEdits } from './batch-edits.ts';
 import {
   type PatchDecider,
@@ -29,9 +31,8 @@ import {
   textOf,
   type Write,
 } from './batch-operation.ts';
-import { type Decide, type ItemLocation, requireVisible } from './item-decision.ts';
-import { ConditionPostponed, type YieldingWrites } from './patch-condition.ts';
-import { LARGE_PATCHED_BYTES, type PatchedItem } from './patch-decision.ts';
+import { type Decide, type ItemDecision, type ItemLocation, requireVisible } from './item-decision.ts';
+import type { PatchedItem } from './patch-decision.ts';
 import { type FirstReply, firstReplies, recordOf } from './repeated-requests.ts';
 import { ResponseBudget } from './response-budget.ts';
 
@@ -53,208 +54,180 @@ interface BatchOptions {
   readonly items: ItemAccess;
 }
 
+/** A batch whose partition is open. */
+interface Batch {
+  readonly request: BatchRequest;
+  readonly place: ItemLocation;
+  readonly epk: string;
+  readonly prepared: readonly Prepared[];
+  readonly head: (charge: number) => ResultHead;
+  /** The item that each operation has sent. */
+  readonly sent: readonly (Buffer | undefined)[];
+  /** It stands for a single patch, and is logged as that would be. */
+  readonly isPatch: boolean;
+}
+
 /** The state of one attempt to run a batch. */
 interface Attempt {
   readonly handle: ContainerHandle;
   readonly transaction: Transaction;
+  readonly contender: Contender;
   readonly room: ResponseBudget;
   readonly allEdits: BatchEdits;
-  /** The total size of the items that patches have parsed and rewritten so far. */
-  patchedBytes: number;
+  /** By id, the items whose last write was a patch. */
+  readonly patched: Map<string, PatchedItem>;
+  readonly done: Success[];
   /** The last version that it has written. */
   seen?: StoredPut | undefined;
-  /** By id, the large items whose last write was a patch. */
-  readonly patched: Map<string, PatchedItem>;
+  /** The error of the operation after those that are `done`. */
+  failure?: DatabaseError;
 }
 
-interface BatchContext {
-  readonly handle: ContainerHandle;
-  readonly head: (charge: number) => ResultHead;
-  readonly requestId: string | undefined;
-  /** The item that each operation has sent. */
-  readonly sent: readonly (Buffer | undefined)[];
-  /**
-   * Yields to other requests.
-   * @throws DatabaseError if the deadline has passed or the partition has closed.
-   */
-  readonly pause: () => Promise<void>;
-}
-
-/**
- * After patching this many bytes, a batch yields between operations, and a concurrent write may invalidate
- * it. Each further attempt patches more at once, so that the batch does not starve.
- */
-const PATCHED_AT_ONCE_BYTES = { first: 256 << 10, growth: 8, max: ENTRY_BYTES_MAX };
 /** A batch offers to yield before it validates an item of this size. */
 const LARGE_BODY_BYTES = 8 << 10;
-/** The most attempts of a yielding batch that concurrent writes keep invalidating. */
-const ATTEMPTS_MAX = 10;
 
 /**
  * Runs a batch. A failed operation is reported in the result.
  * @throws DatabaseError for a fault of the whole request: a missing partition key, a region that takes no
  * writes, or a session token that cannot be satisfied.
  */
-export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
-  return throughSplits(() => runOnce(options, request));
+export function runBatch(
+  options: BatchOptions,
+  request: BatchRequest,
+  isPatch = false,
+): Promise<BatchResult> {
+  return throughSplits(() => runOnce(options, request, isPatch));
 }
 
-/** A replace that changes the item's id: one transaction deletes the old item and creates the new one. */
-export async function renameItem(
+/** Runs a single write that needs a transaction: a replace that changes the id, or a patch that yields. */
+export async function runAlone(
   options: BatchOptions,
   target: ItemTarget,
+  kind: 'replace' | 'patch',
   body: Buffer,
 ): Promise<ItemResult> {
-  const operations = [{ ...target, kind: 'replace', body } as const];
-  const { results, isCommitted: _, ...head } = await runBatch(options, { ...target, operations });
+  const request = { ...target, operations: [{ ...target, kind, body }] };
+  const { results, isCommitted: _, ...head } = await runBatch(options, request, kind === 'patch');
   const [result] = results;
   assert(typeof result === 'object', 'a single operation depends on no other');
   if ('error' in result) throw ResultError.withHead(result.error, head);
   return Object.assign({}, head, result);
 }
 
-async function runOnce(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
+async function runOnce(options: BatchOptions, request: BatchRequest, isPatch: boolean): Promise<BatchResult> {
   const { directory, containers, items } = options;
+  const writes = items.yieldingWrites;
   const handle = items.owner(request.path, request);
   const definition = handle.record.definition.partitionKey;
   const partitionKey = requireKey(definition, request.partitionKey);
   const epk = effectivePartitionKey(definition, partitionKey);
   const record = partitionFor(handle, epk);
-  const turn = items.yieldingWrites.begin(request.requestedAtMs);
+  const sinceMs = request.requestedAtMs ?? writes.options.runtime.monotonicMs();
+  const turn = writes.begin(sinceMs);
   const prepared: Prepared[] = [];
   for (const operation of request.operations) {
     if ('body' in operation && operation.body.length >= LARGE_BODY_BYTES) await turn();
     prepared.push(prepareOperation({ handle, partitionKey, items }, operation));
   }
-  const { partition } = await items.openForTransaction(handle, record, epk, request);
-  const requireOpen = () => containers.requireOpen(handle, record, partition);
-  const context: BatchContext = {
-    handle,
-    requestId: request.requestId,
-    sent: request.operations.map((one) => ('body' in one ? one.body : undefined)),
-    head: (charge) => headOf(directory.state, handle, record, partition, charge),
-    pause: () => turn(WORK_PER_UNIT).then(requireOpen),
-  };
-  const { first, growth, max } = PATCHED_AT_ONCE_BYTES;
-  for (let attempt = 1; ; attempt++) {
-    const atOnceBytes = Math.min(max, first * growth ** (attempt - 1));
-    try {
-      return await items.yieldingWrites.decide(() => {
-        requireOpen();
-        const earlier = firstReplies(partition, context.requestId, context.sent);
-        if (earlier !== undefined) return earlier.then((replies) => repeated(context, replies));
-        const transaction = partition.writes.begin(epk);
-        transaction.decision = request.decision;
-        return decideBatch(transaction, prepared, context, atOnceBytes);
-      });
-    } catch (error) {
-      const isVoid = error instanceof DatabaseError && error.code === 'RetryWith';
-      if (!isVoid || attempt === ATTEMPTS_MAX) throw error;
-    }
-  }
+  const place = await items.openForTransaction(handle, record, epk, request);
+  const { partition } = place;
+  const sent = isPatch ? [] : request.operations.map((one) => ('body' in one ? one.body : undefined));
+  const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
+  const batch: Batch = { request, place, epk, prepared, head, sent, isPatch };
+  const scope = { path: request.path, partitionKey };
+  return writes.contention.repeat(
+    { scope, sinceMs, check: () => writes.demandInTime(sinceMs) },
+    (contender) => {
+      containers.requireOpen(handle, record, partition);
+      const earlier = firstReplies(partition, request.requestId, sent);
+      return earlier?.then((replies) => repeated(batch, replies)) ?? attemptBatch(writes, batch, contender);
+    },
+  );
 }
 
-function repeated({ head }: BatchContext, replies: readonly FirstReply[]): BatchResult {
+function repeated({ head }: Batch, replies: readonly FirstReply[]): BatchResult {
   const results = replies.map(({ status, charge, etag, body }) => ({ status, charge, etag, body }));
   return { ...head(totalCharge(results.map(({ charge }) => charge))), isCommitted: true, results };
 }
 
-/**
- * Runs and commits the operations in one synchronous step, so that no other write intervenes. Only a batch
- * that has patched over `atOnceBytes` yields.
- * @throws DatabaseError `RetryWith` if the batch yielded and another write changed what it had read.
- */
-async function decideBatch(
-  transaction: Transaction,
-  prepared: readonly Prepared[],
-  { handle, head, pause, requestId, sent }: BatchContext,
-  atOnceBytes: number,
+/** @throws OVERTAKEN if the batch has yielded, and another write has changed what it had read. */
+async function attemptBatch(
+  writes: YieldingWrites,
+  batch: Batch,
+  contender: Contender,
 ): Promise<BatchResult> {
-  transaction.isExplicit = true;
-  const done: Success[] = [];
-  const attempt: Attempt = {
-    handle,
-    transaction,
-    room: new ResponseBudget(),
-    allEdits: new BatchEdits(),
-    patchedBytes: 0,
-    patched: new Map(),
-  };
-  let hasWaited = false;
-  for (const operation of prepared) {
-    if (attempt.patchedBytes > atOnceBytes) {
-      hasWaited = true;
-      await pause();
+  const { request, place, prepared, head } = batch;
+  const { handle, partition } = place;
+  const transaction = partition.writes.begin(batch.epk);
+  transaction.decision = request.decision;
+  transaction.isExplicit = !batch.isPatch;
+  const [room, allEdits, done] = [new ResponseBudget(), new BatchEdits(), [] as Success[]];
+  const attempt: Attempt = { handle, transaction, contender, room, allEdits, patched: new Map(), done };
+  const run = new StepRun(writes, { contender });
+  try {
+    const hasYielded = !run.begin(performAll(attempt, batch));
+    if (hasYielded) {
+      await run.finish([place], [transaction], contender.options.sinceMs);
+      const isRepeated = () => request.requestId && partition.retries.findRequest(request.requestId);
+      run.resume(() => !isRepeated() && transaction.moveTo(partition.writes.commitPoint()));
     }
-    const large = largePatchOf(attempt, prepared, done.length);
-    const yields = large !== undefined && attempt.patchedBytes + large.bytes > atOnceBytes;
-    hasWaited ||= yields;
-    const decided = large && (yields ? await finishInTurns(large.steps, pause) : finish(large.steps));
-    try {
-      done.push(perform(attempt, decided ?? operation, prepared.slice(0, done.length)));
-    } catch (error) {
-      if (!(error instanceof DatabaseError)) throw error;
-      const isOutdated = hasWaited && transaction.isOutdated;
+    const { failure: error } = attempt;
+    if (error !== undefined) {
       // Wait until the writes that the failure reveals are durable, so that a crash cannot undo them.
       await transaction.rollBack();
-      if (isOutdated)
-        throw new DatabaseError('RetryWith', 'Another write changed what this batch is based on.');
-      const results = prepared.map((_, place) => (place === done.length ? { error } : 'failed dependency'));
+      const results = prepared.map((_, at) => (at === done.length ? { error } : 'failed dependency'));
       return { ...head(refusalCharge(error)), isCommitted: false, results };
     }
-  }
-  const { writeCount } = transaction;
-  if (requestId !== undefined)
-    transaction.retry = recordOf(requestId, { replies: done, sent, writeCount, seen: attempt.seen });
-  if (hasWaited) await finishInTurns(transaction.lookAhead(), pause);
-  try {
-    const outcome = await transaction.commit({ hasWaited });
-    const results = hasWaited ? asCommitted(done, prepared, outcome) : done;
+    const outcome = await transaction.commit().catch((refusal: unknown) => {
+      throw ResultError.withHead(refusal, head(refusalCharge(refusal)));
+    });
+    const results = hasYielded ? asCommitted(done, prepared, outcome) : done;
     return { ...head(totalCharge(done.map(({ charge }) => charge))), isCommitted: true, results };
-  } catch (error) {
-    throw ResultError.withHead(error, head(refusalCharge(error)));
+  } finally {
+    run.release();
   }
 }
 
-/** For a patch of a large item: the steps that decide it, and give an operation with that outcome. */
-function largePatchOf(
-  { transaction, room, patched }: Attempt,
-  prepared: readonly Prepared[],
-  at: number,
-): { readonly bytes: number; readonly steps: Steps<Write> } | undefined {
-  const operation = prepared[at] as Prepared;
-  if (operation.kind === 'rename') patched.clear();
-  if (operation.kind !== 'write') return undefined;
-  const { id, patch } = operation;
-  const current = patch && transaction.get(itemKey(transaction.epk, id));
-  if (patch === undefined || current === undefined || current.body.length < LARGE_PATCHED_BYTES) {
-    patched.delete(id);
-    return undefined;
+/** Only patches count as work, because the other operations have validated their items before. */
+function* performAll(attempt: Attempt, { request: { requestId }, prepared, sent }: Batch): Steps<void> {
+  const { transaction, contender, patched, done } = attempt;
+  try {
+    for (const operation of prepared) {
+      if (contender.isDue) yield;
+      if (operation.kind === 'rename') patched.clear();
+      if (operation.kind === 'write' && operation.patch === undefined) patched.delete(operation.id);
+      const isPatch = operation.kind === 'write' && operation.patch !== undefined;
+      const decision = isPatch ? yield* decidePatch(attempt, operation, prepared) : undefined;
+      done.push(perform(attempt, operation, decision));
+    }
+  } catch (error) {
+    if (!(error instanceof DatabaseError)) throw error;
+    attempt.failure = error;
+    return;
   }
+  if (requestId === undefined) return;
+  const { writeCount } = transaction;
+  transaction.retry = recordOf(requestId, { replies: done, sent, writeCount, seen: attempt.seen });
+}
+
+function decidePatch(
+  { transaction, contender, room, patched, done }: Attempt,
+  { id, patch }: Write,
+  prepared: readonly Prepared[],
+): Steps<ItemDecision> {
+  assert(patch !== undefined, 'only a patch is decided in steps');
+  const current = transaction.get(itemKey(transaction.epk, id));
+  const bytes = current?.body.length ?? 0;
+  // It reads the item, and writes it.
+  contender.add(2 * BYTE_WORK * bytes);
   const carried = patched.get(id) ?? { addedBytes: 0 };
   patched.set(id, carried);
-  const next = prepared
-    .slice(at + 1)
-    .find((one) => one.kind === 'faulty' || one.kind === 'rename' || one.id === id);
-  const isFollowed = next?.kind === 'write' && next.patch !== undefined;
-  const bytes = current.body.length;
-  const isUnseen = isFollowed && !room.hasRoomForPatch(bytes);
-  return { bytes, steps: decidedWrite(id, patch.steps(current, carried, isUnseen)) };
-}
-
-function* decidedWrite(id: string, steps: Steps<ReturnType<Decide>>): Steps<Write> {
-  try {
-    const decision = yield* steps;
-    return { kind: 'write', id, decide: () => decision };
-  } catch (error) {
-    return {
-      kind: 'write',
-      id,
-      decide() {
-        throw error;
-      },
-    };
-  }
+  const isFollowed = (): boolean => {
+    const later = prepared.slice(done.length + 1);
+    const next = later.find((one) => one.kind === 'faulty' || one.kind === 'rename' || one.id === id);
+    return next?.kind === 'write' && next.patch !== undefined;
+  };
+  return patch.steps(current, carried, !room.hasRoomForPatch(bytes) && isFollowed());
 }
 
 /**
@@ -281,7 +254,7 @@ function writes(operations: readonly Prepared[], id: string): boolean {
   return operations.some((each) => (each.kind === 'write' || each.kind === 'rename') && each.id === id);
 }
 
-function perform(attempt: Attempt, operation: Prepared, before: readonly Prepared[]): Success {
+function perform(attempt: Attempt, operation: Prepared, decided?: ItemDecision): Success {
   const { transaction, room, allEdits } = attempt;
   if (operation.kind === 'faulty') throw operation.error;
   const key = itemKey(transaction.epk, operation.id);
@@ -296,35 +269,18 @@ function perform(attempt: Attempt, operation: Prepared, before: readonly Prepare
   }
   if (operation.kind === 'rename') {
     const old = requireVisible(transaction.get(itemKey(transaction.epk, operation.removal.id)));
-    const removed = perform(attempt, operation.removal, before);
+    const removed = perform(attempt, operation.removal);
     const create = operation.creation(old);
     const decide: Decide = (taken) => ({ ...create(taken), status: 200 });
-    const created = perform(attempt, { kind: 'write', id: operation.id, decide }, before);
+    const created = perform(attempt, { kind: 'write', id: operation.id, decide });
     return { ...created, charge: totalCharge([removed.charge, created.charge]) };
   }
-  const oldBytes = visible?.body.length ?? 0;
-  const decision = decideOne(operation, visible, before);
+  const decision = decided ?? operation.decide(visible);
   const { intent } = decision;
   const edits = intent.kind === 'put' ? intent.edits : undefined;
   allEdits.add(operation.id, edits);
-  if (edits !== undefined) attempt.patchedBytes += oldBytes;
   const put = transaction.write(key, intent);
   attempt.seen = put ?? attempt.seen;
   const success = successOf(attempt.handle, decision, visible, put);
   return edits === undefined ? success : room.forPatch(success);
-}
-
-function decideOne(
-  { id, decide }: Write,
-  visible: Parameters<Decide>[0],
-  before: readonly Prepared[],
-): ReturnType<Decide> {
-  try {
-    return decide(visible);
-  } catch (error) {
-    // Deferring cannot work for an item that the batch wrote: each attempt gives it a new etag.
-    if (!writes(before, id) || !(error instanceof ConditionPostponed)) throw error;
-    const message = 'The condition of a patch takes too long for an item that the same batch has written.';
-    throw new DatabaseError('BadRequest', message);
-  }
 }

@@ -18,12 +18,11 @@ import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { BulkRequest, BulkResult, BulkWrite, BulkWriteResult } from '../messages.ts';
 import { refusalCharge, roundCharge } from '../requests/charge.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
 import { prepareOperation, successOf } from './batch-operation.ts';
 import type { ItemLocation } from './item-decision.ts';
 import type { ItemOperations } from './item-operations.ts';
 import { isByRid } from './item-rid.ts';
-import { ConditionPostponed } from './patch-condition.ts';
-import { LARGE_PATCHED_BYTES } from './patch-decision.ts';
 import { ResponseBudget } from './response-budget.ts';
 
 const BLOCK_WRITES = 16;
@@ -140,14 +139,13 @@ class BulkRun {
     const key = itemKey(epk, prepared.id);
     const visible = transaction.get(key);
     const oldBytes = visible?.body.length ?? 0;
-    if (prepared.patch !== undefined && oldBytes >= LARGE_PATCHED_BYTES) return 'deferred';
     block.bytes += oldBytes + ('body' in write ? write.body.length : 0);
     try {
       const decision = prepared.decide(visible);
       const success = successOf(handle, decision, visible, transaction.write(key, decision.intent));
       return write.kind === 'patch' ? this.#room.forPatch(success) : success;
     } catch (error) {
-      if (error instanceof ConditionPostponed) return 'deferred';
+      if (isUncommitted(error)) return 'deferred';
       if (error instanceof DatabaseError) return { error };
       throw error;
     }

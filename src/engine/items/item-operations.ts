@@ -56,8 +56,10 @@ import type {
 } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
+import { YieldingWrites } from '../writes/yielding-writes.ts';
 import { withinTimeout } from './backpressure-wait.ts';
-import { renameItem } from './item-batch.ts';
+import { runAlone } from './item-batch.ts';
 import { commitOnce, type DecideIn, type Repeatable } from './item-commit.ts';
 import {
   decideCreate,
@@ -72,8 +74,6 @@ import {
   requireVisible,
 } from './item-decision.ts';
 import { isByRid, keyByRid } from './item-rid.ts';
-import { commitPatch } from './large-patch.ts';
-import { PatchCondition, YieldingWrites } from './patch-condition.ts';
 import { PatchDecision } from './patch-decision.ts';
 import { type WriteFacts, writeCharge } from './write-charge.ts';
 
@@ -102,7 +102,7 @@ export class ItemOperations {
 
   constructor(options: ItemOperationsOptions) {
     this.#options = options;
-    this.yieldingWrites = new YieldingWrites(options.runtime, options.operationTimeoutMs);
+    this.yieldingWrites = new YieldingWrites(options);
   }
 
   // --- reads -------------------------------------------------------------------------------------------
@@ -230,8 +230,9 @@ export class ItemOperations {
       });
     }
     const id = idIn(place.key);
+    // A replace that changes the id deletes the old item and creates the new one.
     if (idOf(item.members) !== id)
-      return renameItem({ ...this.#options, items: this }, { ...target, id }, body);
+      return runAlone({ ...this.#options, items: this }, { ...target, id }, 'replace', body);
     return this.#commit(place, decideReplace(handle, item, target), { requestId: target.requestId, body });
   }
 
@@ -239,20 +240,16 @@ export class ItemOperations {
     const { handle, record, key } = this.#locate(target);
     const patch = parsePatch(parseJson(body), handle.keyPaths);
     const place = await this.#openTarget(handle, record, key, target);
-    return commitPatch(this.yieldingWrites, {
-      place,
-      patch: this.decidePatch(handle, patch, target),
-      requestedAtMs: target.requestedAtMs,
-      commit: (decide) => this.#commit(place, decide, target),
-    });
+    return this.#commit(place, this.decidePatch(handle, patch, target).decide, target).catch(
+      (error: unknown) => {
+        if (!isUncommitted(error)) throw error;
+        return runAlone({ ...this.#options, items: this }, { ...target, id: idIn(place.key) }, 'patch', body);
+      },
+    );
   }
 
-  /** Run through `YieldingWrites.decide`, which yields while a slow condition is evaluated. */
   decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): PatchDecision {
-    const { condition } = patch;
-    const own =
-      condition === undefined ? undefined : new PatchCondition(condition, handle, this.#options.runtime);
-    return new PatchDecision(handle, patch, target, own);
+    return new PatchDecision(handle, patch, target, this.#options.runtime);
   }
 
   async delete(target: ItemTarget): Promise<ItemResult> {

@@ -1,4 +1,4 @@
-/** Decides a patch: at once, or for a large item in steps. */
+/** Decides a patch: at once, or in steps for a large item or a slow condition. */
 import {
   asBuffer,
   type JsonObject,
@@ -10,6 +10,7 @@ import {
   stringifySteps,
   viewWithLongs,
 } from '../../base/index.ts';
+import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type StoredPut } from '../../partition/index.ts';
 import {
   applyPatch,
@@ -24,8 +25,11 @@ import {
   type UpdateProgram,
   uniqueKeysOf,
 } from '../../resource/index.ts';
+import type { Runtime } from '../../runtime/index.ts';
+import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
+import { MISPLACED } from '../requests/uncommitted.ts';
 import {
   checkMatch,
   type Decide,
@@ -34,10 +38,11 @@ import {
   readFor,
   requireVisible,
 } from './item-decision.ts';
-import type { PatchCondition } from './patch-condition.ts';
 
 /** A patch of an item of this size may take over ten milliseconds. */
-export const LARGE_PATCHED_BYTES = 256 << 10;
+const LARGE_PATCHED_BYTES = 256 << 10;
+/** The substatus by which a client tells a false condition from a stale ETag. */
+const CONDITION_NOT_MET = 1110;
 
 /** What consecutive patches of a large item pass on in a batch, so that it is parsed only once. */
 export interface PatchedItem {
@@ -56,29 +61,29 @@ export class PatchDecision {
   readonly #handle: ContainerHandle;
   readonly #patch: Patch;
   readonly #conditions: Preconditions & IndexingChoice;
-  /** The filter in the patch's body, if it has one. */
-  readonly condition: PatchCondition | undefined;
+  readonly #runtime: Runtime;
 
   constructor(
     handle: ContainerHandle,
     patch: Patch,
     conditions: Preconditions & IndexingChoice,
-    condition: PatchCondition | undefined,
+    runtime: Runtime,
   ) {
     this.#handle = handle;
     this.#patch = patch;
     this.#conditions = conditions;
-    this.condition = condition;
+    this.#runtime = runtime;
   }
 
+  /** @throws MISPLACED if the decision takes `steps`. */
   readonly decide: Decide = (visible) => {
     const current = requireVisible(visible);
     checkMatch(current, this.#conditions);
+    if (current.body.length >= LARGE_PATCHED_BYTES) throw MISPLACED;
     const text = asBuffer(current.body).toString();
-    this.condition?.require(parseWithLongs(text) as JsonObject, etagOf(current));
-    const item = parseExact(text) as JsonObject;
-    const applied = this.#apply(item, false);
-    return this.#decision(current, applied, readFor(this.#handle, Buffer.from(stringifyJson(item))));
+    const holds = this.#holds(() => parseWithLongs(text) as JsonObject);
+    if (typeof holds !== 'boolean') throw MISPLACED;
+    return this.#decideSmall(current, text, holds);
   };
 
   /**
@@ -86,18 +91,25 @@ export class PatchDecision {
    * the earlier text, and that patch pays for the index terms of both.
    */
   *steps(
-    current: StoredPut,
+    visible: StoredPut | undefined,
     carried: PatchedItem = { addedBytes: 0 },
     isUnseen = false,
   ): Steps<ItemDecision> {
+    const current = requireVisible(visible);
     const [handle, body] = [this.#handle, asBuffer(current.body)];
     checkMatch(current, this.#conditions);
+    if (carried.item === undefined && body.length < LARGE_PATCHED_BYTES) {
+      const text = body.toString();
+      const holds = this.#holds(() => parseWithLongs(text) as JsonObject);
+      return this.#decideSmall(current, text, typeof holds === 'boolean' ? holds : yield* holds);
+    }
+    yield;
     const oldTerms = carried.read?.terms ?? handle.termCounter?.termsOf(body);
     carried.item ??= yield* parseSteps(body, { parse: parseExact });
-    if (this.condition !== undefined) {
-      const version = { _etag: etagOf(current), _ts: timestampWithin(body) };
-      this.condition.require(viewWithLongs({ ...carried.item, ...version }), version._etag);
-    }
+    const holds = this.#holds(() =>
+      viewWithLongs({ ...carried.item, _etag: etagOf(current), _ts: timestampWithin(body) }),
+    );
+    demandMet(typeof holds === 'boolean' ? holds : yield* holds);
     const applied = this.#apply(carried.item, true);
     // An operation adds no more than its name and value, or the digits of a sum.
     for (const { path, value = null } of this.#patch.operations)
@@ -111,6 +123,20 @@ export class PatchDecision {
     }
     yield;
     return { oldTerms, ...this.#decision(current, applied, carried.read) };
+  }
+
+  /** Whether the item satisfies the SQL filter in the patch's body, such as `FROM c WHERE c.n > 0`. */
+  #holds(itemOf: () => JsonObject): boolean | Steps<boolean> {
+    const [handle, { condition }] = [this.#handle, this.#patch];
+    if (condition === undefined) return true;
+    return matchesCondition(condition, itemOf(), beginEnvironment(this.#runtime, handle), handle.computed);
+  }
+
+  #decideSmall(current: StoredPut, text: string, holds: boolean): ItemDecision {
+    demandMet(holds);
+    const item = parseExact(text) as JsonObject;
+    const applied = this.#apply(item, false);
+    return this.#decision(current, applied, readFor(this.#handle, Buffer.from(stringifyJson(item))));
   }
 
   #editsUniqueKey({ edits }: Applied): boolean {
@@ -130,7 +156,7 @@ export class PatchDecision {
     // Concurrent increments may have added up to an invalid `ttl`. Check it only if this patch edits it.
     const ttlCheck = editsTtl(applied) ? 'checked' : 'unchecked';
     const whole = putIntent(this.#handle, read, this.#conditions, inheritedRid(current.body), ttlCheck);
-    const guard = this.condition === undefined ? whole.guard : 'condition';
+    const guard = this.#patch.condition === undefined ? whole.guard : 'condition';
     return {
       status: 200,
       terms: read.terms,
@@ -138,6 +164,13 @@ export class PatchDecision {
       intent: { edits, update: program && { program }, ...whole, guard },
     };
   }
+}
+
+function demandMet(holds: boolean): void {
+  if (holds) return;
+  throw new DatabaseError('PreconditionFailed', 'One of the specified pre-condition is not met.', {
+    substatus: CONDITION_NOT_MET,
+  });
 }
 
 function editsTtl({ edits }: Applied): boolean {

@@ -2,13 +2,11 @@
  * Adapts a partition's transaction to the `ItemTransaction` of the model operations, and adds up its charge.
  */
 
-import { asBuffer, finish, forEachSteps, type Steps } from '../../base/index.ts';
+import { forEachSteps, type Steps } from '../../base/index.ts';
 import { LARGE_ENTRY_BYTES_MAX } from '../../log/index.ts';
 import {
-  etagOf,
   itemKey,
   logIdleUpdate,
-  type Pins,
   type PutIntent,
   type StoredPut,
   type Transaction,
@@ -30,17 +28,15 @@ import { type WriteFacts, writeCharge } from '../items/write-charge.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Change, Item, ItemTransaction, PartitionScope, PutChange } from '../model-operations.ts';
 import { LOOKUP_CHARGE, readCharge, totalCharge } from '../requests/charge.ts';
-import { type LongTransaction, WRITE_WORK } from './long-transaction.ts';
-import type { Claimant, Reservations } from './reservations.ts';
+import { BYTE_WORK, type Contender } from '../writes/contention.ts';
+import { WRITE_WORK } from '../writes/draft.ts';
+import { itemOf } from '../writes/step-run.ts';
+import { statusOf } from '../writes/write-runner.ts';
+import type { Claimant } from './reservations.ts';
 
 const NO_RESULT = Buffer.alloc(0);
 
 type Scope = Pick<PartitionScope, 'partitionKey' | 'retry' | 'isIndexBuilder' | 'findsHidden'>;
-
-export function statusOf({ kind }: Change, exists: boolean): ItemResult['status'] {
-  if (kind === 'put') return exists ? 200 : 201;
-  return kind === 'delete' && exists ? 204 : 304;
-}
 
 function stepOf(change: Change, status: ItemResult['status']): Pick<WriteStep, 'kind' | 'assigned'> {
   if (change.kind !== 'put') return { kind: 'delete' };
@@ -49,20 +45,16 @@ function stepOf(change: Change, status: ItemResult['status']): Pick<WriteStep, '
   return { kind: 'patch', assigned: assignedPaths(change.edits) };
 }
 
-function itemOf(put: StoredPut | undefined): Item | undefined {
-  return put && { body: asBuffer(put.body), etag: etagOf(put), time: put.time, ttl: put.ttl };
-}
-
 export class ModelTransaction implements ItemTransaction {
-  /** `transact` and `transactMany` call this once the partition has applied the writes. */
+  /** The commit calls this once the partition has applied the writes. */
   onApplied: (() => void) | undefined;
-  /** Set if the transaction may yield. */
-  long: LongTransaction | undefined;
-  /** While it yields: the result of each item's last write. */
-  #written: Map<string, Item | undefined> | undefined;
+  /** Counts the work on the items' bytes. */
+  contender: Pick<Contender, 'add'> | undefined;
+  /** The results of its writes, with their keys. */
+  readonly #results: [key: string, item: Item | undefined][] = [];
   readonly #handle: ContainerHandle;
   readonly #scope: Scope;
-  readonly #inner: Transaction;
+  readonly inner: Transaction;
   readonly #onStep: ((step: WriteStep) => void) | undefined;
   readonly #limits: ItemLimits | undefined;
   /** Request units by item id. The charge of a write includes reading the item. */
@@ -74,7 +66,7 @@ export class ModelTransaction implements ItemTransaction {
     this.#onStep = onStep;
     this.#handle = handle;
     this.#scope = scope;
-    this.#inner = inner;
+    this.inner = inner;
     const isLarge = traitsOf(handle.record.definition.model).hasLargeItems;
     this.#limits = isLarge ? LARGE_ITEM_LIMITS : undefined;
     if (isLarge) inner.entryBytesMax = LARGE_ENTRY_BYTES_MAX;
@@ -84,82 +76,51 @@ export class ModelTransaction implements ItemTransaction {
     return Math.max(LOOKUP_CHARGE, totalCharge(this.#charges.values()));
   }
 
-  /**
-   * Runs `body` and commits its writes, unless another writer has reserved their keys. An error is reported
-   * only once the state that caused it is durable. Undefined if `body` has postponed its steps.
-   */
-  run(
-    body: (transaction: ItemTransaction) => void,
-    reservations: Reservations,
-  ): Promise<unknown> | undefined {
-    try {
-      body(this);
-    } catch (error) {
-      if (this.long?.isPostponed) return undefined;
-      return this.#inner.rollBack().then(() => Promise.reject(error));
-    }
-    if (!reservations.isEmpty && reservations.blocks([this.claimant]))
-      return reservations.refuse([this.claimant]);
-    return this.#inner.commit({ mayYield: this.onApplied === undefined });
-  }
-
   get claimant(): Claimant {
-    return { containerRid: this.#handle.record.rid, transaction: this.#inner };
+    return { containerRid: this.#handle.record.rid, transaction: this.inner };
   }
 
   whenApplied(listener: () => void): void {
     this.onApplied = listener;
   }
 
-  postpone<T>(steps: Steps<T>): T {
-    return this.long === undefined ? finish(steps) : this.long.postpone(steps);
-  }
-
-  usePins(pins: Pins): void {
-    this.#inner.pins = pins;
-    this.#written = new Map();
-  }
-
-  lookAhead(): Steps<void> {
-    return this.#inner.lookAhead();
-  }
-
   /** After a commit that has yielded, gives the results of its writes their final version. */
   updateResults(): Steps<void> {
-    return forEachSteps(this.#written ?? [], WRITE_WORK, ([key, item]) => {
-      if (item !== undefined) Object.assign(item, itemOf(this.#inner.get(key)));
+    return forEachSteps(new Map(this.#results), WRITE_WORK, ([key, item]) => {
+      if (item !== undefined) Object.assign(item, itemOf(this.inner.get(key)));
     });
   }
 
   #resultOf(key: string, put: StoredPut | undefined): Item | undefined {
     const item = itemOf(put);
-    this.#written?.set(key, item);
+    this.#results.push([key, item]);
     return item;
   }
 
   get(id: string): Item | undefined {
-    const key = itemKey(this.#inner.epk, id);
-    if (this.#scope.findsHidden) this.#inner.reveal(key);
-    const put = this.#inner.get(key);
+    const key = itemKey(this.inner.epk, id);
+    if (this.#scope.findsHidden) this.inner.reveal(key);
+    const put = this.inner.get(key);
     if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
+    this.contender?.add(BYTE_WORK * (put?.body.length ?? 0));
     return itemOf(put);
   }
 
   write(id: string, change: Change): Item | undefined {
     if (this.#scope.isIndexBuilder !== true) refuseIndexWrite(this.#handle);
-    const key = itemKey(this.#inner.epk, id);
-    const old = this.#inner.get(key);
+    const key = itemKey(this.inner.epk, id);
+    const old = this.inner.get(key);
     const status = statusOf(change, old !== undefined);
     const isOwnRecord = this.#scope.retry !== undefined && change.statement !== undefined;
     const record = isOwnRecord
       ? { statement: change.statement, result: change.result ?? NO_RESULT }
       : undefined;
     if (change.kind === 'keep' && change.program !== undefined) {
-      logIdleUpdate(this.#inner, key, change.program, change, record);
+      logIdleUpdate(this.inner, key, change.program, change, record);
       if (change.result !== undefined) this.#recordRetry(change);
     }
-    if (status === 304 || change.kind === 'keep') return this.#resultOf(key, this.#inner.get(key));
-    const put = this.#inner.write(
+    if (status === 304 || change.kind === 'keep') return this.#resultOf(key, this.inner.get(key));
+    const put = this.inner.write(
       key,
       change.kind === 'put'
         ? this.#intentOf(id, change, old && inheritedRid(old.body))
@@ -167,6 +128,7 @@ export class ModelTransaction implements ItemTransaction {
       record,
     );
     this.#charges.set(id, writeCharge(this.#handle, old, put, this.#lastRead));
+    this.contender?.add(BYTE_WORK * (put?.body.length ?? 0));
     this.#onStep?.({ itemKey: key, ...stepOf(change, status), body: put?.body ?? NO_RESULT });
     this.#recordRetry(change);
     return this.#resultOf(key, put);
@@ -175,9 +137,9 @@ export class ModelTransaction implements ItemTransaction {
   #recordRetry(change: Change): void {
     if (this.#scope.retry === undefined) return;
     const { session, sequence, statement, owesWitnesses } = this.#scope.retry;
-    const { writeCount = 0, result: earlier = NO_RESULT } = this.#inner.retry ?? {};
+    const { writeCount = 0, result: earlier = NO_RESULT } = this.inner.retry ?? {};
     const result = change.statement === undefined ? (change.result ?? earlier) : earlier;
-    this.#inner.retry = { session, sequence, statement, writeCount: writeCount + 1, result, owesWitnesses };
+    this.inner.retry = { session, sequence, statement, writeCount: writeCount + 1, result, owesWitnesses };
   }
 
   #intentOf(id: string, change: PutChange, linkedRid: string | undefined): PutIntent {

@@ -1,29 +1,22 @@
-/** `modify` and `transact`: callback and commit run in one synchronous step, so no lock is needed. */
+/** One attempt at a write of a data model to one logical partition, in its shard. */
 
 import type { Directory } from '../../account/index.ts';
-import { LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EarlierOutcome, PartitionWriter, RetryKey } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
-import { throughSplits } from '../catalog/region-partitions.ts';
+import { isGone, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import type { ItemResult } from '../messages.ts';
-import type {
-  Change,
-  Item,
-  ItemTransaction,
-  ModifyTarget,
-  PartitionScope,
-  Retried,
-} from '../model-operations.ts';
+import type { PartitionScope, Retried } from '../model-operations.ts';
 import { LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
+import { StepRun } from '../writes/step-run.ts';
+import type { Work } from '../writes/write-attempts.ts';
 import type { AttemptFences } from './attempt-fences.ts';
-import { LongTransaction, withYields } from './long-transaction.ts';
-import { ModelTransaction, statusOf } from './model-transaction.ts';
+import { ModelTransaction } from './model-transaction.ts';
 
 export interface ModelWritesOptions {
   readonly runtime: Runtime;
@@ -31,50 +24,14 @@ export interface ModelWritesOptions {
   readonly directory: Directory;
   readonly containers: Containers;
   readonly items: ItemOperations;
+  /** Throws unless this region decides a serial write now. */
+  readonly demandDecider: (scope: PartitionScope) => void;
 }
 
-/** `ModelOperations.modify` as a transaction, which `run` commits. */
-export async function modifyBy(
-  run: (body: (transaction: ItemTransaction) => void) => Promise<Retried>,
-  target: ModifyTarget,
-  decide: (current: Item | undefined) => Change,
-): Promise<ItemResult & Retried> {
-  let status: ItemResult['status'] = 304;
-  let item: Item | undefined;
-  let isLarge = false;
-  const write = (transaction: ItemTransaction, current: Item | undefined): void => {
-    const change = decide(current);
-    status = statusOf(change, current !== undefined);
-    item = transaction.write(target.id, change);
-  };
-  const head = await run((transaction) => {
-    const current = transaction.get(target.id);
-    // The commit compares and hashes a large item, which a long transaction does ahead.
-    isLarge ||= current !== undefined && current.body.length >= LARGE_TEXT_BYTES;
-    if (isLarge)
-      withYields(
-        transaction,
-        asStep(() => write(transaction, current)),
-      );
-    else write(transaction, current);
-  });
-  if (head.earlier !== undefined) return { ...head, status: 304, etag: undefined, body: undefined };
-  return { status, etag: item?.etag, body: item?.body, ...head };
-}
-
-function* asStep(work: () => void): Steps<void> {
-  work();
-  yield;
-}
-
-/** See `ModelOperations.transact`. */
-export function transact(
-  options: ModelWritesOptions,
-  scope: PartitionScope,
-  body: (transaction: ItemTransaction) => void,
-  mayYield = true,
-): Promise<Retried> {
+/** See `WriteAttempts.attempt`. */
+export function transact(options: ModelWritesOptions, scope: PartitionScope, work: Work): Promise<Retried> {
   const { runtime, attempts, directory, containers, items } = options;
+  const { reservations } = attempts;
   return throughSplits(async () => {
     const owner = items.owner(scope.path, scope);
     const epk = effectiveKeyOf(owner, scope.partitionKey);
@@ -92,42 +49,57 @@ export function transact(
     const inner = partition.writes.begin(epk);
     inner.decision = scope.decision;
     const transaction = new ModelTransaction(handle, scope, inner);
-    const long = new LongTransaction();
-    if (mayYield) transaction.long = long;
-    let lsn = 0;
-    const run = () => {
-      lsn = partition.applied.lsn;
-      return partition.history.log.atomically(
-        () => transaction.run(body, attempts.reservations),
+    transaction.contender = work.contender;
+    const run = new StepRun(items.yieldingWrites, work);
+    let endRunning: (() => void) | undefined;
+    try {
+      try {
+        checkWork(options, scope, work);
+        if (!run.begin(work.steps([transaction]))) {
+          endRunning = scope.retry && attempts.noteRunning(scope.retry);
+          await run.finish([place], [inner], scope.requestedAtMs);
+          run.resume(() => {
+            if (scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])) return false;
+            requireUnfenced(runtime, attempts, scope);
+            checkWork(options, scope, work);
+            return inner.moveTo(partition.writes.commitPoint());
+          });
+        }
+        work.beforeCommit?.();
+      } catch (error) {
+        // An error may reveal stored data, so it waits until that data is durable.
+        if (!isUncommitted(error) && !isGone(error)) await inner.rollBack();
+        throw error;
+      }
+      if (!reservations.isEmpty && reservations.blocks([transaction.claimant]))
+        await reservations.refuse([transaction.claimant]);
+      const { lsn } = partition.applied;
+      const committing = partition.history.log.atomically(
+        () => inner.commit({ mayYield: transaction.onApplied === undefined }),
         () => transaction.onApplied !== undefined,
       );
-    };
-    try {
-      let running = run();
-      if (running === undefined) {
-        const hasSameRules = await long.run(options, scope, [place], [transaction]);
-        containers.requireOpen(handle, record, partition);
-        const isRetried = scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0]);
-        if (isRetried || !hasSameRules() || !inner.moveTo(partition.writes.commitPoint()))
-          return transact(options, scope, body, false);
-        requireUnfenced(runtime, attempts, scope);
-        running = run();
-      }
       if (partition.applied.lsn > lsn) transaction.onApplied?.();
       // The entry is applied by then, and no other has followed it yet.
       const lastTime =
         partition.applied.unfinished?.then(() => partition.applied.time) ?? partition.applied.time;
-      await long.withResults(running);
+      await run.afterCommit(committing, () => transaction.updateResults());
       return {
         lastTime: typeof lastTime === 'number' ? lastTime : await lastTime,
         ...head(transaction.charge),
       };
     } catch (error) {
-      throw ResultError.withHead(error, head(refusalCharge(error)));
+      throw isUncommitted(error) ? error : ResultError.withHead(error, head(refusalCharge(error)));
     } finally {
-      long.release();
+      endRunning?.();
+      run.release();
     }
   });
+}
+
+/** Call it in the step that writes, so that no write follows the report that a successor catches up to. */
+export function checkWork({ demandDecider }: ModelWritesOptions, scope: PartitionScope, work: Work): void {
+  if (scope.isSerial === true) demandDecider(scope);
+  work.check?.();
 }
 
 /** The first of the statements of a command that has a retry record in the partition. */

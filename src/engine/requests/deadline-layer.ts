@@ -6,9 +6,9 @@
  * a read on behalf of another shard only pays this shard's budgets.
  */
 import type { Conflicts } from '../conflicts/conflict-feed.ts';
-import type { Items, OtherShards } from '../items-interface.ts';
+import type { Items, ModelWrites, OtherShards } from '../items-interface.ts';
+import type { PartitionScope } from '../model-operations.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
-import { rethrowUnwrapped, wrappingErrors } from './callback-errors.ts';
 import { rowsCharge } from './charge.ts';
 import { throughIndexing } from './indexing-backlog.ts';
 import type { OperationRunner } from './operation-runner.ts';
@@ -50,10 +50,15 @@ export function withDeadlines(inner: Items, runner: OperationRunner): Items {
       const refill = request.continuation === undefined ? undefined : runner.awaitBudget(request);
       return refill?.then(() => scan(request)) ?? scan(request);
     },
-    modify: (target, change) => timed.modify(target, wrappingErrors(change)).catch(rethrowUnwrapped),
-    transact: (scope, body) => timed.transact(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
-    transactMany: (scope, body) => timed.transactMany(scope, wrappingErrors(body)).catch(rethrowUnwrapped),
+    attempt: (scope, work) => runner.run(nameOf(scope), scope, (inward) => inner.attempt(inward, work)),
+    replay: (scope, attempt) => runner.run(nameOf(scope), scope, (inward) => inner.replay(inward, attempt)),
   };
+}
+
+/** An attempt counts under the name of the write that has made it. */
+function nameOf(scope: PartitionScope): keyof ModelWrites {
+  if ('others' in scope) return 'transactMany';
+  return 'id' in scope ? 'modify' : 'transact';
 }
 
 /**

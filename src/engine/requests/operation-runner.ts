@@ -26,13 +26,13 @@ import {
   type Ticket,
 } from '../throughput/governor.ts';
 import type { PartitionLoads } from '../throughput/partition-loads.ts';
-import { isRepeated } from './callback-errors.ts';
 import { refusalCharge } from './charge.ts';
 import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
 import { isIndexingBacklog } from './indexing-backlog.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
 import { ResultError } from './result-error.ts';
+import { isUncommitted } from './uncommitted.ts';
 
 export interface OperationRunnerOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
@@ -257,7 +257,7 @@ export class OperationRunner {
 
   #failed({ meter, startMs, ticket }: Running, error: unknown): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    if (isRedirect(error) || isRepeated(error) || isIndexingBacklog(error)) {
+    if (isRedirect(error) || isUncommitted(error) || isIndexingBacklog(error)) {
       if (ticket !== undefined) refund(ticket, nowMs);
       return;
     }

@@ -1,5 +1,6 @@
 import type { Engine } from '../engine.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
+import { modelWrites, type WriteRunnerOptions } from '../writes/write-runner.ts';
 import type { LeaseGate } from './lease-gate.ts';
 import { isRedirect } from './redirect.ts';
 
@@ -10,7 +11,12 @@ type Method = (...all: unknown[]) => unknown;
  * until the account has several shards, and `routed` from then on. A direct call that depends on items
  * passes the `gate`, which a routed one meets in its shard.
  */
-export function growingEngine(own: Engine, routed: Engine, gate: LeaseGate): Engine {
+export function growingEngine(
+  options: WriteRunnerOptions,
+  own: Engine,
+  routed: Engine,
+  gate: LeaseGate,
+): Engine {
   const isWhole = (): boolean => routed.account.shards === undefined;
   const either = <Part extends 'resources' | 'scripts' | 'conflicts'>(
     part: Part,
@@ -43,12 +49,18 @@ export function growingEngine(own: Engine, routed: Engine, gate: LeaseGate): Eng
     return (request, argument) =>
       isWhole() ? gate.pass(name, request, (dated) => run(dated, argument)) : run(request, argument);
   });
+  const writes = modelWrites(options, items);
   return {
     get account() {
       return routed.account;
     },
     region: own.region,
-    items,
+    items: {
+      ...items,
+      ...writes,
+      transactMany: (scope, body, budget) =>
+        (isWhole() ? writes : routed.items).transactMany(scope, body, budget),
+    },
     access: routed.access,
     forwarding: routed.forwarding,
     resources: either('resources', (name) => name === 'usage'),

@@ -1,20 +1,21 @@
-import { AssertionError } from '../../base/index.ts';
+import { AssertionError, WorkBudget } from '../../base/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
-import type { Runtime } from '../../runtime/index.ts';
+import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { AccessResources } from '../catalog/access-resources.ts';
 import { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { createResources } from '../catalog/resources.ts';
 import { createScriptResources } from '../catalog/script-resources.ts';
 import type { Engine } from '../engine.ts';
-import type { Items } from '../items-interface.ts';
+import type { EngineItems, Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
-import { modifyBy } from '../models/model-writes.ts';
 import { defineItems } from '../operations.ts';
 import { throughIndexing } from '../requests/indexing-backlog.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
-import type { CrossShardOptions } from './cross-shard-writes.ts';
-import { routeJoint } from './joint-calls.ts';
+import { decodeError, withErrors } from '../requests/wire-error.ts';
+import { bodiesOf, replayedOf } from '../writes/draft.ts';
+import { modelWrites } from '../writes/write-runner.ts';
+import { spansShards, transactAcrossShards } from './cross-shard-writes.ts';
 import { demandFit, demandShallow } from './message-size.ts';
 import {
   awaitsCorrection,
@@ -27,7 +28,6 @@ import {
 } from './scatter-gather.ts';
 import { ShardRouter, type ShardRouterOptions } from './shard-router.ts';
 import { withKeysInAllShards } from './unique-keys.ts';
-import { decodeError, withErrors } from './wire-error.ts';
 
 function noPartition(): never {
   throw new AssertionError('only shards open partitions');
@@ -61,7 +61,7 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
     },
     region,
     resources,
-    items: routedItems(options.runtime, router, () => ({ ...options, engine })),
+    items: withWrites(options, routedItems(options.runtime, router), () => engine),
     access: new AccessResources({ ...options, seal: new TokenSeal(directory.state.tokenSecret) }),
     scripts: {
       ...createScriptResources({ ...options, containers }),
@@ -88,7 +88,21 @@ export function createRoutedEngine(options: ShardRouterOptions): Engine {
   return engine;
 }
 
-function routedItems(runtime: Runtime, router: ShardRouter, acrossShards: () => CrossShardOptions): Items {
+function withWrites(options: ShardRouterOptions, items: Items, engineOf: () => Engine): EngineItems {
+  const writes = modelWrites(options, items);
+  const scheduler = new CooperativeScheduler(options.runtime);
+  return {
+    ...items,
+    ...writes,
+    async transactMany(scope, body, budget) {
+      const engine = engineOf();
+      if (!spansShards(engine, scope)) return writes.transactMany(scope, body, budget);
+      return transactAcrossShards({ ...options, engine }, scope, body, budget ?? new WorkBudget(scheduler));
+    },
+  };
+}
+
+function routedItems(runtime: Runtime, router: ShardRouter): Items {
   const call = router.call.bind(router) as (name: keyof Items, ...all: unknown[]) => Promise<ResultHead>;
   return {
     ...defineItems((name) => call.bind(undefined, name)),
@@ -102,13 +116,15 @@ function routedItems(runtime: Runtime, router: ShardRouter, acrossShards: () => 
     }),
     readMany: (request) => throughSplits(() => readMany(router, request)),
     readRetry: (request) => readRetry(router, request),
-    transact: (scope, body) => router.transact(scope, body),
-    transactMany: async (scope, body) => routeJoint(router, acrossShards(), scope, body),
+    attempt: (scope, work) => router.attempt(scope, work),
+    async replay(scope, attempt) {
+      demandFit(bodiesOf(attempt));
+      return replayedOf(await router.call('replay', scope, attempt));
+    },
     async stage(target, change) {
       demandFit([change.kind === 'put' ? change.body : undefined]);
       return router.call('stage', target, change);
     },
-    modify: (target, decide) => modifyBy((body) => router.transact(target, body), target, decide),
     batch: async (request) => withErrors(await router.call('batch', request), decodeError),
     bulk: async (request) => withErrors(await router.call('bulk', request), decodeError),
   };

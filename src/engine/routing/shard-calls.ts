@@ -5,12 +5,10 @@ import type { ContainerModel, EpkRange, ModelUniqueKey, PartitionKey } from '../
 import type { Engine, ScriptExecution } from '../engine.ts';
 import type { Items } from '../items-interface.ts';
 import type { BatchRequest, BulkRequest, ContainerPath, RequestContext } from '../messages.ts';
-import type { ItemTransaction, PartitionScope, ReadManyRequest } from '../model-operations.ts';
-import { withYields } from '../models/long-transaction.ts';
-import type { JointScope } from '../transaction-operations.ts';
+import type { PartitionScope, ReadManyRequest } from '../model-operations.ts';
+import { encodeError, type WireError, withErrors } from '../requests/wire-error.ts';
+import { type Attempt, type Replayed, type Verdict, verdictOf } from '../writes/draft.ts';
 import { demandFit } from './message-size.ts';
-import { type Attempt, replay } from './optimistic-transaction.ts';
-import { encodeError, type WireError, withErrors } from './wire-error.ts';
 
 /** The first argument of every operation. */
 export interface Addressed extends RequestContext {
@@ -22,7 +20,7 @@ export interface Addressed extends RequestContext {
   readonly shard?: number;
 }
 
-/** Arguments and results are plain data, except for callbacks, which stay within a process. */
+/** Arguments and results are plain data, except for the work of `attempt`, which stays within a process. */
 export function shardOperations({
   items,
   scripts,
@@ -33,11 +31,9 @@ export function shardOperations({
   forwarding,
 }: Engine) {
   assert(keyProposals !== undefined, 'a shard serves calls with its own engine');
-  const transact = transactAsOne(items);
   return {
-    ...items,
+    ...(items as Items),
     ...forwarding,
-    transact,
     pay,
     async readMany(request: ReadManyRequest) {
       const result = await items.readMany(request);
@@ -55,7 +51,7 @@ export function shardOperations({
     readConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.read(path, id, key),
     deleteConflict: ({ path }: Addressed, id: string, key?: PartitionKey) => conflicts.delete(path, id, key),
     execute: (execution: ScriptExecution) => scripts.execute(execution),
-    replay: (scope: PartitionScope, attempt: Attempt) => replay({ transact }, scope, attempt),
+    replay: (scope: PartitionScope, attempt: Attempt) => verdictToSend(items.replay(scope, attempt)),
     replaceContainer: ({ path }: Addressed, body: JsonObject, ifMatch?: string, model?: ContainerModel) =>
       resources.replaceContainer(path, body, ifMatch, model),
     proposeKeys: ({ path }: Addressed, id: string, keys: readonly ModelUniqueKey[]) =>
@@ -67,23 +63,11 @@ export function shardOperations({
   };
 }
 
-/** A `transact` that also takes the scope of a `transactMany`; see joint-calls.ts. */
-export function transactAsOne(items: Items): Items['transact'] {
-  return (scope, body) =>
-    'others' in scope
-      ? items.transactMany(scope as JointScope, (parts) => body(asOne(parts)))
-      : items.transact(scope, body);
-}
-
-function asOne(parts: readonly ItemTransaction[]): ItemTransaction {
-  const partOf = (name: string) => parts[Number.parseInt(name, 10)] as ItemTransaction;
-  const idOf = (name: string) => name.slice(name.indexOf(' ') + 1);
-  return {
-    get: (name) => partOf(name).get(idOf(name)),
-    write: (name, change) => partOf(name).write(idOf(name), change),
-    postpone: (steps) => withYields(parts[0], steps),
-    whenApplied: (listener) => parts[0]?.whenApplied?.(listener),
-  };
+/** @throws DatabaseError `RequestEntityTooLarge` if the corrections do not fit one message. */
+export async function verdictToSend(replaying: Promise<Replayed>): Promise<Verdict> {
+  const verdict = await verdictOf(replaying);
+  demandFit([...verdict.corrections.values()].map(({ item }) => item?.body));
+  return verdict;
 }
 
 export type ShardOperations = ReturnType<typeof shardOperations>;

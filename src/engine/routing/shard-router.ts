@@ -5,9 +5,6 @@
  * That copy may be old, so a shard may answer with a redirect. A call that had no effect, as during a
  * failover, is repeated for most of the request's timeout. A write whose outcome is unknown is never
  * repeated.
- *
- * A transaction's callback cannot be sent to another process. It runs here on assumed item states, which the
- * shard checks before it commits: see `OptimisticTransaction`.
  */
 import {
   type ContainerRecord,
@@ -24,18 +21,18 @@ import {
 } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { partitionKeyRange } from '../../resource/index.ts';
-import { CooperativeScheduler, outlastReply, type Runtime, sleep } from '../../runtime/index.ts';
+import { outlastReply, type Runtime, sleep } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
-import type { ContainerPath, ResultHead } from '../messages.ts';
-import type { ItemTransaction, PartitionScope } from '../model-operations.ts';
+import type { ContainerPath } from '../messages.ts';
+import type { PartitionScope, Retried } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
-import { overloaded } from '../requests/overload.ts';
+import { MISPLACED } from '../requests/uncommitted.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
-import { ContendedItems } from './contended-items.ts';
+import { decodeError } from '../requests/wire-error.ts';
+import type { Work } from '../writes/write-attempts.ts';
 import type { ShardLease } from './lease-gate.ts';
-import { OptimisticTransaction } from './optimistic-transaction.ts';
 import { redirectionOf } from './redirect.ts';
 import type {
   Addressed,
@@ -46,7 +43,6 @@ import type {
   ShardTransport,
 } from './shard-calls.ts';
 import { hasLeft } from './shard-server.ts';
-import { decodeError } from './wire-error.ts';
 
 export interface ShardRouterOptions {
   readonly runtime: Runtime;
@@ -61,9 +57,8 @@ export interface ShardRouterOptions {
 }
 
 type Result<N extends OperationName> = Awaited<ReturnType<ShardOperations[N]>>;
-type Body = (transaction: ItemTransaction) => void;
 
-/** A request waits for a leader, or repeats a transaction, during this share of its timeout. */
+/** A request waits for a leader during this share of its timeout. */
 const RETRY_SHARE = 0.8;
 const RETRY_MS = 50;
 /** The router waits this much longer than the timeout, so that a live shard reports the timeout itself. */
@@ -83,18 +78,13 @@ const METADATA: readonly OperationName[] = [
 ];
 /** These take as long as a container or a client's request is large. */
 const UNTIMED: readonly OperationName[] = ['replaceContainer', 'proposeKeys', 'forward', 'reach'];
-const CALLBACK_FAILED = new DatabaseError('BadRequest', 'The callback of a routed transaction threw.');
 
 export class ShardRouter {
-  /** Slices the callbacks that run outside their shard. */
-  readonly scheduler: CooperativeScheduler;
   readonly #options: ShardRouterOptions;
   readonly #deadlines: Deadlines;
-  readonly #contended = new ContendedItems();
 
   constructor(options: ShardRouterOptions) {
     this.#options = options;
-    this.scheduler = new CooperativeScheduler(options.runtime);
     this.#deadlines = new Deadlines(
       options.runtime,
       options.operationTimeoutMs + GRACE_MS,
@@ -128,40 +118,15 @@ export class ShardRouter {
     }
   }
 
-  /** Runs the callback inside a shard that this process leads, and otherwise optimistically. */
-  async transact(given: PartitionScope, body: Body): Promise<ResultHead> {
+  /** @throws MISPLACED unless a shard of this process takes the work, which cannot travel. */
+  async attempt(scope: PartitionScope, work: Work): Promise<Retried> {
     const { runtime, transport } = this.#options;
-    const startMs = given.requestedAtMs ?? runtime.monotonicMs();
-    const scope = { ...given, requestedAtMs: startMs };
     const { region, shard } = this.#placeOf(scope);
-    const head = transport.isLocal(region, shard)
-      ? await this.#transactHere(scope, body, startMs)
-      : undefined;
-    const transaction = new OptimisticTransaction(this.scheduler);
-    const attempt = () => {
-      if (!this.#isLate(startMs)) return transaction.attempt(body, (one) => this.call('replay', scope, one));
-      throw overloaded('contention', RETRY_MS);
-    };
-    return head ?? this.#contended.commit(scope, transaction, attempt);
-  }
-
-  async #transactHere(request: PartitionScope, body: Body, startMs: number): Promise<ResultHead | undefined> {
-    let thrown: unknown;
-    const guarded: Body = (transaction) => {
-      try {
-        body(transaction);
-      } catch (error) {
-        thrown = error;
-        throw CALLBACK_FAILED;
-      }
-    };
-    try {
-      return (await this.#send({ name: 'transact', request, rest: [guarded] }, startMs))?.result as
-        | ResultHead
-        | undefined;
-    } catch (error) {
-      throw error instanceof DatabaseError && error.message === CALLBACK_FAILED.message ? thrown : error;
-    }
+    if (!transport.isLocal(region, shard)) throw MISPLACED;
+    const startMs = scope.requestedAtMs ?? runtime.monotonicMs();
+    const outcome = await this.#send({ name: 'attempt', request: scope, rest: [work] }, startMs);
+    if (outcome === undefined) throw MISPLACED;
+    return outcome.result as Retried;
   }
 
   /** Undefined if the call had no effect and is worth repeating. */
@@ -204,9 +169,9 @@ export class ShardRouter {
       await sleep(runtime, RETRY_MS);
       throw rangeGone();
     }
-    // A callback cannot follow a redirect; its optimistic run can. Two redirects mean a move in progress.
+    // Work cannot follow a redirect; its draft can. Two redirects mean a move in progress.
     if (other !== undefined)
-      return name === 'transact' || redirectedTo !== undefined
+      return name === 'attempt' || redirectedTo !== undefined
         ? undefined
         : this.#send({ name, request, rest }, startMs, other);
     const { code } = outcome.error;

@@ -22,10 +22,10 @@ import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
 import { overloaded } from '../requests/overload.ts';
+import { encodeError } from '../requests/wire-error.ts';
 import type { LeaseGate } from './lease-gate.ts';
 import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
-import { encodeError } from './wire-error.ts';
 
 export interface ShardServerOptions {
   readonly runtime: Runtime;

@@ -4,7 +4,7 @@
  * here.
  */
 
-import { asBuffer, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import { asBuffer, finishInTurns, isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -33,7 +33,6 @@ import {
   type ItemDecision,
   requireVisible,
 } from '../items/item-decision.ts';
-import { ConditionPostponed, PatchCondition } from '../items/patch-condition.ts';
 import { PatchDecision } from '../items/patch-decision.ts';
 import { type FirstReply, recordOf } from '../items/repeated-requests.ts';
 import { writeCharge } from '../items/write-charge.ts';
@@ -224,20 +223,12 @@ export class ScriptTransaction {
     const { handle } = this.#scope;
     const key = this.#links.keyOf(link);
     const patch = parsePatch(body ?? null, handle.keyPaths);
-    const condition =
-      patch.condition === undefined ? undefined : new PatchCondition(patch.condition, handle, runtime);
-    const { decide } = new PatchDecision(handle, patch, conditionsIn(options), condition);
-    for (;;) {
-      try {
-        const decision = decide(this.get(key));
-        this.written.count(this.get(key)?.body.length ?? 0);
-        return this.#apply(key, decision);
-      } catch (error) {
-        if (!(error instanceof ConditionPostponed)) throw error;
-        await error.settle(this.#pauses(endMs));
-        if (this.#isOver(endMs)) throw outOfTime();
-      }
-    }
+    const visible = this.get(key);
+    const steps = new PatchDecision(handle, patch, conditionsIn(options), runtime).steps(visible);
+    const decision = await finishInTurns(steps, this.#pauses(endMs));
+    if (this.#isOver(endMs)) throw outOfTime();
+    this.written.count(visible?.body.length ?? 0);
+    return this.#apply(key, decision);
   }
 
   /**

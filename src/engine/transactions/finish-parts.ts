@@ -15,8 +15,8 @@ import {
 import { pointRange } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change } from '../model-operations.ts';
-import { WRITE_WORK } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
+import { WRITE_WORK } from '../writes/draft.ts';
 import type { PreparedScope, PreparedWrite, PreparedWrites } from './prepared-writes.ts';
 
 export interface OpenPart {

@@ -33,9 +33,8 @@ const REVEALING: ReadonlySet<keyof Items> = new Set([
   'readMany',
   'snapshot',
   'changes',
-  'modify',
-  'transact',
-  'transactMany',
+  'attempt',
+  'replay',
   'commitTransaction',
   'finishTransaction',
 ] as const);

@@ -1,6 +1,6 @@
 /**
  * Runs a transaction over several logical partitions of one shard. It first opens the partitions, and then
- * runs the caller's body and commits in one synchronous step, so the body needs no locks. Each physical
+ * runs the caller's work, which needs no locks (`StepRun`). Each physical
  * partition gets one log entry, and all share a group commit (`JointCommit`).
  *
  * A retried command that has already run returns its logged outcome instead. A commit is refused if another
@@ -8,7 +8,7 @@
  * partition.
  */
 
-import type { Steps } from '../../base/index.ts';
+import { finish, type Steps } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter, unfinishedIn } from '../../partition/index.ts';
@@ -16,18 +16,21 @@ import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import type { ItemTransaction } from '../model-operations.ts';
-import { LONG_WRITES_MIN, LongTransaction } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
-import { findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
+import { checkWork, findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { LOOKUP_CHARGE, totalCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
+import { StepRun } from '../writes/step-run.ts';
+import type { Work } from '../writes/write-attempts.ts';
 import type { PreparedTransactions } from './prepared-transactions.ts';
 
 const RETRY_AFTER_MS = 2;
+/** Opening this many logical partitions takes about a millisecond. */
+const OPENED_AT_ONCE = 256;
 
 type Opened = Awaited<ReturnType<ItemOperations['openForTransaction']>>;
 type Place = Opened & { readonly scope: LogicalPartition; readonly epk: string };
@@ -49,13 +52,12 @@ export interface JointStep {
  */
 export type JointEnding = (step: JointStep) => Steps<() => Promise<unknown>>;
 
-/** See `TransactionOperations.transactMany`. */
+/** See `WriteAttempts.attempt`. */
 export function transactMany(
   options: JointOptions,
   scope: JointScope,
-  body: (parts: readonly ItemTransaction[]) => void,
+  work: Work,
   ending?: JointEnding,
-  mayYield = true,
 ): Promise<JointResult> {
   const { attempts } = options;
   const { reserver } = scope;
@@ -78,22 +80,33 @@ export function transactMany(
     requireOnlyAttempt(options, scope);
     physical[0]?.partition.writes.follow(scope.afterTime);
     const joint = new JointCommit(scope.decision);
-    const long = new LongTransaction();
+    const run = new StepRun(options.items.yieldingWrites, work);
+    let endRunning: (() => void) | undefined;
     try {
-      const parts = places.map((place) => partOf(joint, place, scope, mayYield ? long : undefined));
+      const parts = places.map((place) => partOf(joint, place, scope, work));
       const claimants = parts.map(({ claimant }) => claimant);
-      const end = ending && long.afterBody(ending({ joint, places, claimants }));
-      try {
-        body(parts);
-      } catch (error) {
-        if (!long.isPostponed) throw error;
-        const hasSameRules = await long.run(options, scope, places, parts);
-        requireOpen(options, physical);
-        if (findEarlierInAny(scope, places, physical) || !hasSameRules() || !joint.moveToNow())
-          return transactMany(options, scope, body, ending, false);
-        requireOnlyAttempt(options, scope);
-        body(parts);
+      let end: (() => Promise<unknown>) | undefined;
+      function* endingSteps(): Steps<void> {
+        if (ending !== undefined) end = yield* ending({ joint, places, claimants });
       }
+      checkWork(options, scope, work);
+      if (run.begin(work.steps(parts))) finish(endingSteps());
+      else {
+        endRunning = scope.retry && attempts.noteRunning(scope.retry);
+        await run.finish(
+          places,
+          parts.map(({ inner }) => inner),
+          scope.requestedAtMs,
+          endingSteps(),
+        );
+        run.resume(() => {
+          if (findEarlierInAny(scope, places, physical)) return false;
+          requireOnlyAttempt(options, scope);
+          checkWork(options, scope, work);
+          return joint.moveToNow();
+        });
+      }
+      work.beforeCommit?.();
       if (reservations.blocks(claimants, reserver)) await reservations.refuse(claimants, reserver);
       if (physical.length > 1) options.prepared.demandInOrder(partitions);
       const lsns = physical.map(({ partition }) => partition.applied.lsn);
@@ -103,18 +116,25 @@ export function transactMany(
       );
       if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();
       const applying = unfinishedIn(partitions)?.then(timesNow) ?? timesNow();
-      await long.withResults(committing);
+      await run.afterCommit(committing, function* () {
+        for (const part of parts) {
+          yield* part.updateResults();
+          yield;
+        }
+      });
       const lastTimes = Array.isArray(applying) ? applying : await applying;
       if (reserver !== undefined) reservations.end(reserver);
       return resultOf(totalCharge(parts.map(({ charge }) => charge)), lastTimes, joint.time);
     } catch (error) {
+      if (isUncommitted(error)) throw error;
       // The wait below could replace this error by one that promises that nothing was written.
       if (error instanceof DatabaseError && error.code === 'RequestTimeout') throw error;
       // An error may reveal stored data, so it waits until that data is durable.
       await joint.settled();
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
     } finally {
-      long.release();
+      endRunning?.();
+      run.release();
     }
   });
 }
@@ -123,13 +143,13 @@ function partOf(
   joint: JointCommit,
   { handle, record, partition, epk, scope: { partitionKey } }: Place,
   { retry }: JointScope,
-  long: LongTransaction | undefined,
+  { contender }: Work,
 ): ModelTransaction {
   const inner = joint.join(partition, epk, record.range);
   const part = new ModelTransaction(handle, { partitionKey, retry }, inner, (step) =>
     joint.noteStep(partition, step),
   );
-  part.long = long;
+  part.contender = contender;
   return part;
 }
 
@@ -182,9 +202,9 @@ async function openAll({ items }: ModelWritesOptions, joint: JointScope): Promis
   const first = { path, partitionKey, ...(intendedContainerRid && { intendedContainerRid }) };
   const opened = new Map<PartitionWriter['number'], Opened>();
   const places: Place[] = [];
-  const turn = others.length < LONG_WRITES_MIN ? undefined : items.yieldingWrites.begin(joint.requestedAtMs);
+  const turn = others.length < OPENED_AT_ONCE ? undefined : items.yieldingWrites.begin(joint.requestedAtMs);
   for (const scope of [first, ...others]) {
-    if (turn !== undefined && places.length % LONG_WRITES_MIN === 0) await turn();
+    if (turn !== undefined && places.length % OPENED_AT_ONCE === 0) await turn();
     const context = scope === first ? joint : scope;
     const owner = items.owner(scope.path, context);
     const epk = effectiveKeyOf(owner, scope.partitionKey);

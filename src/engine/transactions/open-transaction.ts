@@ -23,7 +23,6 @@ import {
 } from '../../partition/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
-import { LONG_WRITES_MIN, withYields } from '../models/long-transaction.ts';
 import { ModelTransaction } from '../models/model-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
@@ -70,7 +69,6 @@ export class OpenTransaction {
   readonly #staged = new Map<number, StagedItems>();
   /** In the order of staging, which matters when one item frees a unique value that another takes. */
   readonly #writes: (Omit<PreparedWrite, 'scope'> & { readonly draft: Draft })[] = [];
-  #stagedBytes = 0;
   /** The partitions that the transaction has read or written. */
   readonly #used = new Set<PartitionReader>();
 
@@ -182,7 +180,6 @@ export class OpenTransaction {
     }
     if (!this.#lock({ containerRid, transaction: { epk, taken: () => inner.taken([key]) } }))
       throw writeConflict();
-    if (change.kind === 'put') this.#stagedBytes += change.body.length;
     draft.keys.add(key);
     this.#drafts.set(name, draft);
     staged.set(key, { replaces, put: inner.get(key) });
@@ -203,12 +200,12 @@ export class OpenTransaction {
   }
 
   /** Repeats the staged writes in the transactions of `scopes`. */
-  replay(
-    parts: readonly ItemTransaction[],
-    partitionOf: (containerRid: string, key: ItemKey) => PartitionReader,
-  ): void {
-    const steps = this.#repeatWrites(({ index }) => parts[index]);
-    const isLong = this.#writes.length >= LONG_WRITES_MIN || this.#stagedBytes >= LARGE_TEXT_BYTES;
+  replay(parts: readonly ItemTransaction[]): Steps<void> {
+    return this.#repeatWrites(({ index }) => parts[index]);
+  }
+
+  /** Throws a write conflict if an item of its writes has changed since the snapshot. */
+  demandWritable(partitionOf: (containerRid: string, key: ItemKey) => PartitionReader): void {
     for (const { containerRid, keys } of this.#drafts.values()) {
       let partition: PartitionReader | undefined;
       for (const key of keys) {
@@ -216,15 +213,16 @@ export class OpenTransaction {
         this.demandUnchanged(partition, key);
       }
     }
-    if (isLong) withYields(parts[0], steps);
-    else finish(steps);
   }
 
   *#repeatWrites(targetOf: (draft: Draft) => ItemTransaction | undefined): Steps<void> {
     try {
       for (const [at, { draft, id, change }] of this.#writes.entries()) {
         targetOf(draft)?.write(id, change);
-        if (at % WRITES_PER_STEP === 0 || (change.kind === 'put' && change.body.length >= LARGE_TEXT_BYTES))
+        if (
+          at % WRITES_PER_STEP === WRITES_PER_STEP - 1 ||
+          (change.kind === 'put' && change.body.length >= LARGE_TEXT_BYTES)
+        )
           yield;
       }
     } catch (error) {

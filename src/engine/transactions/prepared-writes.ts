@@ -14,7 +14,7 @@ import {
   parsePartitionKeyHeader,
 } from '../../resource/index.ts';
 import type { Change, PutChange } from '../model-operations.ts';
-import { WRITE_WORK } from '../models/long-transaction.ts';
+import { WRITE_WORK } from '../writes/draft.ts';
 
 /** A logical partition, with the keys and unique values that the writes take in it. */
 export interface PreparedScope {

@@ -24,8 +24,6 @@ import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import { EVERYTHING } from '../feeds/feed-token.ts';
 import type { ResultHead } from '../messages.ts';
-import type { ItemTransaction } from '../model-operations.ts';
-import { WRITE_WORK } from '../models/long-transaction.ts';
 import type { Claimant } from '../models/reservations.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type {
@@ -36,6 +34,8 @@ import type {
   ReadSet,
   TransactionOperations,
 } from '../transaction-operations.ts';
+import { WRITE_WORK } from '../writes/draft.ts';
+import type { Work } from '../writes/write-attempts.ts';
 import { type JointEnding, transactMany } from './joint-writes.ts';
 import { type OpenTransaction, type Place, transactionLost, writeConflict } from './open-transaction.ts';
 import { partitionsOfPart } from './part-places.ts';
@@ -50,7 +50,6 @@ export function transactionOperations(options: StepOptions): TransactionOperatio
   const { attempts, transactions } = options;
   const steps = { stage: stage.bind(undefined, options), commitBy: commit.bind(undefined, options) };
   return {
-    transactMany: (scope, body) => transactMany(options, scope, body),
     beginTransaction: (request) => throughSplits(() => begin(options, request)),
     async alignTransaction({ transaction, required }) {
       await awaitRequiredParts(options, required);
@@ -164,16 +163,22 @@ async function commit(
   // A partition has moved here, and its writes were staged in another shard.
   if (first === undefined || (writeCount ?? staged.writeCount) !== staged.writeCount) throw transactionLost();
   if (retry !== undefined && attempts.stops(retry)) throw transactionLost();
-  const body = (parts: readonly ItemTransaction[]): void => {
-    const transaction = transactions.get(id);
-    for (const read of reads) validate(options, transaction, read);
-    transaction.replay(parts, (rid, key) =>
-      serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
-    );
+  const work: Omit<Work, 'contender'> = {
+    check() {
+      const transaction = transactions.get(id);
+      for (const read of reads) validate(options, transaction, read);
+      transaction.demandWritable((rid, key) =>
+        serving(options, partitionFor(handleOf(options, rid), epkOf(key))),
+      );
+    },
+    steps: (parts) => transactions.get(id).replay(parts),
     // End the snapshot before the writes are applied, so that no old versions are kept for it.
-    transactions.end(id);
+    beforeCommit: () => transactions.end(id),
   };
-  return transactMany(options, { others, retry, afterTime, decision, ...first }, body, ending);
+  const scope = { others, retry, afterTime, decision, ...first };
+  return options.items.yieldingWrites.contention.repeat({}, (contender) =>
+    transactMany(options, scope, { contender, ...work }, ending),
+  );
 }
 
 function validate(options: StepOptions, transaction: OpenTransaction, reads: ReadSet): void {

@@ -14,7 +14,6 @@ import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import type { ResultHead } from '../messages.ts';
-import { WRITE_WORK } from '../models/long-transaction.ts';
 import type { ModelWritesOptions } from '../models/model-writes.ts';
 import type {
   FinishRequest,
@@ -23,6 +22,7 @@ import type {
   PrepareResult,
   TransactionOperations,
 } from '../transaction-operations.ts';
+import { WRITE_WORK } from '../writes/draft.ts';
 import type { CommitRecovery } from './commit-recovery.ts';
 import type { Finished } from './finish-parts.ts';
 import type { JointEnding, JointStep } from './joint-writes.ts';

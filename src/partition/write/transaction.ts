@@ -212,6 +212,11 @@ export class Transaction {
     return taken;
   }
 
+  /** The items that it has read or written, each as it was found. */
+  used(): { readonly key: ItemKey; readonly found: StoredPut | undefined; readonly isWritten: boolean }[] {
+    return [...this.#touched].map(([key, one]) => ({ key, found: one.initial, isWritten: hasDraft(one) }));
+  }
+
   get replay(): ReplayRules {
     return this.#host.replay;
   }
@@ -226,7 +231,7 @@ export class Transaction {
     this.#touch(key).verdict = { kind: 'settle', conflicts };
   }
 
-  /** Lets a transaction that commits in this step write to a suppressed item, by default an older one. */
+  /** Lets the transaction write to a suppressed item, by default an older one. */
   reveal(key: ItemKey, version = this.#hiddenVersion(key)): void {
     if (version !== undefined) Object.assign(this.#touch(key), { initial: version, shown: version });
   }
@@ -315,7 +320,9 @@ export class Transaction {
     this.#isMoved = true;
     for (const [key, { before, initial, intent }] of this.#touched) {
       const present = host.lookup(key);
-      if (!hasSameBody(host.shown(present), initial)) return false;
+      const isRevealed = initial !== undefined && before?.visible === undefined;
+      const shown = host.shown(present) ?? (isRevealed ? hiddenOlderVersion(present, host) : undefined);
+      if (!hasSameBody(shown, initial)) return false;
       if (present !== before && !hasSameBody(candidateOf(present), candidateOf(before))) return false;
       if (intent === undefined) continue;
       if (unique && this.#values?.of(key).some((value) => this.#isTaken(value, unique))) return false;

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import type { ContainerRecord } from '../../account/index.ts';
 import { doubleOf, type Json, type JsonObject, parseExact, stringifyJson } from '../../base/index.ts';
-import type { Change, ContainerPath, Item, Items } from '../../engine/index.ts';
+import type { Change, ContainerPath, EngineItems, Item } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
   extractPartitionKey,
@@ -25,7 +25,7 @@ export interface SourceKey {
 }
 
 export interface IndexRowsOptions {
-  readonly items: Items;
+  readonly items: EngineItems;
   readonly index: ContainerRecord;
   readonly source: ContainerRecord;
   /** Whether rows get, or may still have, the deadlines of their items. */

@@ -116,10 +116,7 @@ export function matchesCondition(
     condition = compileCondition(text, computed);
     conditions.set(text, condition, condition.length + 200);
   }
-  const found = attemptCondition(condition, item, environment);
-  // The first attempt may have been deferred only to compile its patterns, which are now cached. A batch must
-  // reject a deferred condition, and should not reject on first use one that it accepts ever after.
-  return typeof found === 'boolean' ? found : attemptCondition(condition, item, environment);
+  return attemptCondition(condition, item, environment);
 }
 
 function attemptCondition(

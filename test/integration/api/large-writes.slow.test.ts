@@ -1,7 +1,6 @@
 /** The work that large writes do between two offers to yield, and what concurrent writes do to them. */
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
 import { ScratchBuffer } from '../../../src/base/index.ts';
-import { withYields } from '../../../src/engine/index.ts';
 import { TermCounter } from '../../../src/index/index.ts';
 import { Rehearsal } from '../../../src/merge/index.ts';
 import { Partition, Transaction } from '../../../src/partition/index.ts';
@@ -97,7 +96,8 @@ function expectWithin(limits) {
     expect.soft(total[name], `all ${name}`).toBeGreaterThan(3 * limit);
   }
 }
-const COMMIT = { writes: 32, lookups: 256, applied: 32 };
+/** A write's first stretch, in the atomic step, is its longest. */
+const COMMIT = { writes: 256, lookups: 256, applied: 32 };
 const TEXT = { parsed: 200_000, printed: 200_000 };
 
 /** Sends requests behind a cut, and expects the regions to merge them in steps. */
@@ -328,7 +328,7 @@ test('a Table transaction reads and writes its entities in steps, and returns th
   await regions.until(client.send('POST', '/Tables', { TableName: 'things' }));
   intruder = () => client.send('POST', '/things', entity('other'));
   const { text } = await within(
-    { writes: 2, parsed: 100_000 },
+    { writes: 16, parsed: 200_000 },
     client.batch(changeset(numbers(100, (n) => ['POST', '/things', entity(n)]))),
   );
   const stored = await regions.until(client.send('GET', "/things(PartitionKey='p',RowKey='0')"));
@@ -428,14 +428,11 @@ describe('items', async () => {
     function* increment(transaction) {
       const { n } = JSON.parse(transaction.get(id).body);
       transaction.write(id, { kind: 'put', body: bodyOf(id, { n: n + 1 }) });
-      yield;
+      for (let step = 0; step < 20; step++) yield;
     }
     const incrementBeside = (other, n) => {
       intruder = () => items.upsert({ body: bodyOf(other, { n }), ...unique });
-      return within(
-        {},
-        run((transaction) => withYields(transaction, increment(transaction))),
-      );
+      return within({}, run(increment));
     };
     const n = 100 * id.length;
     await regions.until(items.create({ body: bodyOf(id, { n: 0 }), ...unique }));

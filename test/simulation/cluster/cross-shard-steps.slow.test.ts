@@ -1,7 +1,6 @@
 // The work that a large commit across shards does between two offers to yield.
 import { afterEach, expect, test, vi } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../src/base/index.ts';
-import { withYields } from '../../../src/engine/index.ts';
 import { JointCommit, Transaction } from '../../../src/partition/index.ts';
 import { CooperativeScheduler } from '../../../src/runtime/index.ts';
 import { add, COMMIT, playTransfers } from './cross-shard-story.ts';
@@ -86,9 +85,7 @@ test.each([
     }
     for (const node of ONE_REGION.nodes)
       await expectSteps(['called', 'written'], () =>
-        cluster
-          .engine(node)
-          .items.transactMany({ others, ...first }, (parts) => withYields(parts[0], write(parts))),
+        cluster.engine(node).items.transactMany({ others, ...first }, write),
       );
   });
 });

@@ -67,7 +67,10 @@ test('deletes at Strong do not wait for other regions', async () => {
 });
 
 test('filters of patches always hold', async () => {
-  plantMethods('engine/items/patch-condition.ts', 'PatchCondition', { require: () => undefined });
+  plant('sql/execution/resource-query.ts', async (original) => ({
+    ...(await original()),
+    matchesCondition: () => true,
+  }));
   const filtering = (swarm: Swarm): Swarm => ({
     ...swarm,
     hasPatchShapes: true,

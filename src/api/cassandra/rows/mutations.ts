@@ -2,7 +2,7 @@
 
 import { mayShareEntries } from '../../../account/index.ts';
 import { assert, type Steps } from '../../../base/index.ts';
-import { shardFor } from '../../../engine/index.ts';
+import { type ItemTransaction, shardFor } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { CellTime } from '../../../resource/index.ts';
 import type { BatchType } from '../cql/syntax.ts';
@@ -10,9 +10,8 @@ import { refuse } from '../errors.ts';
 import { type Node, type Request, type Result, VOID } from '../request.ts';
 import { Conditions, type Failure, type Guarded } from './conditions.ts';
 import { checkWriteLevel, isGivenByDecider, quorumSizeOf, writeAtQuorum } from './consistency.ts';
-import { commitEdits } from './drafted-commit.ts';
 import type { Slice } from './keys.ts';
-import { PartitionWriter, type RowStore } from './partition-writer.ts';
+import { PartitionWriter } from './partition-writer.ts';
 import { SharedCommits, type SharedWrite } from './shared-commits.ts';
 import { type Group, groupBy, transact } from './transactions.ts';
 import { isDueToTruncation } from './truncation.ts';
@@ -45,6 +44,7 @@ const SHARED_COMMITS = new WeakMap<Node, SharedCommits<BatchPart, boolean>>();
 const REFUSALS = [400, 404, 413];
 /** Partitions commit concurrently until they have this many rows. */
 const CONCURRENT_ROWS = 128;
+const PARTITIONS_PER_STEP = 8;
 /**
  * In microseconds. Drivers fill the last three digits of a timestamp with a counter, so it can lag this much.
  */
@@ -90,16 +90,8 @@ async function commitHere(
   const commit = async (group: Group<Mutation>) => {
     const [{ table, key }] = group;
     const conditions = isConditional ? new Conditions(group) : undefined;
-    let failure: Failure | undefined;
-    const steps = ([store]: readonly RowStore[]) =>
-      writeGroup(request, store as RowStore, group, { now, conditions });
-    const mayLeaveRowsUnread = isConditional && group.length > 1;
-    await commitEdits(request, { partitions: [group], mayLeaveRowsUnread, steps }, (edit) => {
-      const body = (store: RowStore) => {
-        failure = edit([store]);
-      };
-      return transact(request, table, key._pk, body, isConditional);
-    });
+    const body = (store: ItemTransaction) => writeGroup(request, store, group, { now, conditions });
+    const failure = await transact(request, table, key._pk, body, isConditional);
     if (conditions) result = await conditions.outcome(request, failure, batch !== undefined);
     if (!failure) await sweepAll(request, group);
   };
@@ -113,7 +105,7 @@ async function commitHere(
 /** Writes the mutations of one partition, unless a condition fails. */
 function* writeGroup(
   request: Request,
-  store: RowStore,
+  store: ItemTransaction,
   group: Group<Mutation>,
   { now, conditions }: { readonly now: number; readonly conditions: Conditions | undefined },
 ): Steps<Failure | undefined> {
@@ -138,7 +130,7 @@ function* writeGroup(
 
 function* apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime): Steps<void> {
   for (const mutation of group) {
-    if (mutation !== group[0]) yield;
+    if (writer.isDue(mutation.valueBytes)) yield;
     yield* mutation.apply(writer, mutation.timestamp ?? time);
   }
 }
@@ -147,15 +139,13 @@ function* apply(writer: PartitionWriter, group: Group<Mutation>, time: CellTime)
 async function rehearse(request: Request, groups: readonly Group<Mutation>[], time: CellTime): Promise<void> {
   const doubtful = groups.filter((group) => group.some((mutation) => mutation.mayBeRefused?.()));
   await forEachPartition(request, doubtful, async (group) => {
-    function* steps([store]: readonly RowStore[]): Steps<void> {
-      const writer = new PartitionWriter(group[0].table, store as RowStore, request);
+    function* steps(store: ItemTransaction): Steps<void> {
+      const writer = new PartitionWriter(group[0].table, store, request);
       yield* apply(writer, group, time);
       yield* writer.check();
     }
     const { items } = request.node.context.engine;
-    const { charge } = await commitEdits(request, { partitions: [group], steps }, (edit) =>
-      request.steps.admit(() => items.transact(scopeOf(group), (store) => edit([store]))),
-    );
+    const { charge } = await request.steps.admit(() => items.transact(scopeOf(group), steps, request.budget));
     request.charge += charge;
   });
 }
@@ -241,17 +231,12 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
   assert(first !== undefined, 'a part of a batch has a partition');
   /** Set once the rows have proved valid. */
   let chosen: ListKeys | undefined;
-  const edits = {
-    partitions: writes.map((all) => (all.length === 1 ? all[0].group : all.flatMap(({ group }) => group))),
-    steps: (stores: readonly RowStore[]) => writeJointly(request, stores, writes, earlier),
-  };
+  function* body(stores: readonly ItemTransaction[]): Steps<void> {
+    chosen = undefined;
+    chosen = yield* writeJointly(request, stores, writes, earlier);
+  }
   try {
-    const { charge } = await commitEdits(request, edits, (edit) =>
-      context.engine.items.transactMany({ ...first, others }, (stores) => {
-        chosen = undefined;
-        chosen = edit(stores);
-      }),
-    );
+    const { charge } = await context.engine.items.transactMany({ ...first, others }, body, request.budget);
     const count = writes.flat().length;
     for (const part of parts) part.request.charge += charge * (part.groups.length / count);
     return true;
@@ -270,14 +255,15 @@ async function commitJointly(parts: readonly BatchPart[], earlier?: ListKeys): P
 
 function* writeJointly(
   request: Request,
-  stores: readonly RowStore[],
+  stores: readonly ItemTransaction[],
   writes: readonly Group<{ readonly group: Group<Mutation>; readonly time: CellTime }>[],
   earlier: ListKeys | undefined,
 ): Steps<ListKeys> {
   const keys: string[][] = [];
   for (const [index, ofPartition] of writes.entries()) {
+    if (index % PARTITIONS_PER_STEP === PARTITIONS_PER_STEP - 1) yield;
     const [{ table }] = ofPartition[0].group;
-    const writer = new PartitionWriter(table, stores[index] as RowStore, request, earlier?.[index]);
+    const writer = new PartitionWriter(table, stores[index] as ItemTransaction, request, earlier?.[index]);
     for (const { group, time } of ofPartition) yield* apply(writer, group, time);
     yield* writer.flush();
     keys.push(writer.listKeys);

@@ -1,5 +1,13 @@
-import { isHeavy, LARGE_TEXT_BYTES, parseSteps, type Steps, stringifySteps } from '../../../base/index.ts';
-import type { Change, ItemTransaction } from '../../../engine/index.ts';
+import {
+  isHeavy,
+  LARGE_TEXT_BYTES,
+  parseSteps,
+  StepCounter,
+  type Steps,
+  stringifySteps,
+  WORK_PER_TURN,
+} from '../../../base/index.ts';
+import type { ItemTransaction } from '../../../engine/index.ts';
 import {
   type CellRow,
   type CellTime,
@@ -25,19 +33,13 @@ import { type ItemKey, STATIC_ID } from './keys.ts';
 import { liveItem, parsedRow, parseItem, parseStaticItem, type Row } from './row.ts';
 import { checkRowSize } from './row-size.ts';
 
-/** The work of editing, encoding or validating a typical row. */
-export const ROW_WORK = 4_096;
-
-/** What a writer uses of an engine transaction. */
-export interface RowStore extends Pick<ItemTransaction, 'postpone'> {
-  get(id: string): { readonly body: Buffer } | undefined;
-  write(id: string, put: Extract<Change, { kind: 'put' }>): void;
-}
+/** The work of editing or encoding a typical row. */
+const ROW_WORK = 4_096;
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
   readonly #table: Table;
-  readonly #transaction: RowStore;
+  readonly #transaction: ItemTransaction;
   readonly #request: Request;
   /** The new range tombstones. Adding them together takes one pass over the old ones. */
   readonly #ranges: RangeTombstone[] = [];
@@ -54,11 +56,14 @@ export class PartitionWriter {
   /** The keys of list elements that the edits have chosen, in order. */
   readonly listKeys: string[] = [];
   readonly #earlierListKeys: readonly string[];
+  /** The size of the row that was last encoded. */
+  #encodedBytes = 0;
+  readonly #counter = new StepCounter(WORK_PER_TURN);
 
   /** `earlierListKeys`: the `listKeys` of an attempt at the same edits that may have been committed. */
   constructor(
     table: Table,
-    transaction: RowStore,
+    transaction: ItemTransaction,
     request: Request,
     earlierListKeys: readonly string[] = [],
   ) {
@@ -90,6 +95,12 @@ export class PartitionWriter {
       this.#stored.set(id, item);
       this.#decoded = { item, row: yield* decodeRowSteps(item) };
     }
+  }
+
+  /** Counts the work on one row, and returns whether the caller should yield before it. */
+  isDue(bytes = 0): boolean {
+    this.#counter.add(ROW_WORK + bytes);
+    return this.#counter.isDue();
   }
 
   #rangeDeletion(id: string): CellTime {
@@ -186,9 +197,10 @@ export class PartitionWriter {
   }
 
   *#encode(row: CellRow): Steps<Buffer> {
-    yield;
+    if (this.isDue(this.#encodedBytes)) yield;
     const after = (yield* encodeRowSteps(row)) as ItemKey;
     const body = isHeavy(after) ? yield* stringifySteps(after) : Buffer.from(JSON.stringify(after));
+    this.#encodedBytes = body.length;
     yield* checkRowSize(this.#request, this.#table, {
       before: this.#load(after.id),
       after,

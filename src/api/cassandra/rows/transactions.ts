@@ -1,5 +1,5 @@
 /** Grouping and single-partition transactions, as writes, range sweeps and TRUNCATE use them. */
-import type { ItemTransaction } from '../../../engine/index.ts';
+import type { Body, ItemTransaction } from '../../../engine/index.ts';
 import type { Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
 
@@ -18,15 +18,17 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Gro
 }
 
 /** Runs one transaction on one partition, through `request.steps`, and adds its charge to the request. */
-export async function transact(
+export async function transact<T>(
   request: Request,
   { path }: Table,
   key: string,
-  body: (transaction: ItemTransaction) => void,
+  body: Body<ItemTransaction, T>,
   isConditional = false,
-): Promise<void> {
+): Promise<T> {
   const isSerial = isConditional && request.node.context.forwarder?.mergesAll(path) !== true;
   const scope = { path, partitionKey: [key], isSerial };
-  const { charge } = await request.steps.write(() => request.node.context.engine.items.transact(scope, body));
+  const { items } = request.node.context.engine;
+  const { charge, value } = await request.steps.write(() => items.transact(scope, body, request.budget));
   request.charge += charge;
+  return value;
 }

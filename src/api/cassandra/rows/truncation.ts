@@ -109,9 +109,11 @@ export function truncationProofEngine(context: ApiContext): Engine {
       ...defineItems(
         (name) => (request, argument) => operationOf(items, name).call(items, request, argument),
       ),
-      transact: (scope, body) => acrossTruncations(context, scope.path, () => items.transact(scope, body)),
+      modify: (...all) => items.modify(...all),
+      transact: (scope, ...rest) =>
+        acrossTruncations(context, scope.path, () => items.transact(scope, ...rest)),
       // A logged batch repeats itself, because it may have committed in its other tables.
-      transactMany: (scope, body) => items.transactMany(scope, body),
+      transactMany: (...all) => items.transactMany(...all),
       changes: (request) => readChanges(engine, request),
     },
   };

@@ -8,7 +8,7 @@ import { type JsonObject, parseWithLongs } from '../../../base/index.ts';
 import {
   type ContainerPath,
   type Engine,
-  type Items,
+  type EngineItems,
   mapScanPage,
   type ScanRequest,
   type ScanResult,
@@ -67,7 +67,7 @@ export interface StoreOperation {
 
 export class Graph {
   readonly layout: Layout;
-  readonly items: Items;
+  readonly items: EngineItems;
   /** Shared by the whole request, which has one `Graph` for each of its statements. */
   readonly steps: RequestSteps;
   readonly path: ContainerPath;

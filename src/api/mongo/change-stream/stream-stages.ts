@@ -8,7 +8,6 @@ import { type Batches, runPipeline } from '../pipeline/index.ts';
 import { batchesOf } from '../query/aggregation.ts';
 import { filterFields } from '../query/covered-fields.ts';
 import { pipelineContext } from '../query/pipeline-context.ts';
-import { ifQuick } from '../write/slow-decision.ts';
 import { decodeFragmentToken, type FragmentPosition, splitEvent } from './large-events.ts';
 
 const PERMITTED = [
@@ -80,7 +79,7 @@ export class StreamStages {
     this.#tests = matchers
       .slice(0, slow < 0 ? undefined : slow + 1)
       .map(({ test, mayBeSlow }) =>
-        mayBeSlow ? (event) => this.#hasTriedEnough() || ifQuick(evaluator, test, event) !== false : test,
+        mayBeSlow ? (event) => this.#hasTriedEnough() || evaluator.ifQuick(test, event) !== false : test,
       );
     this.#run = (events) => runPipeline(rest, batchesOf(events), context);
     const refused = others.map(firstName).find((name) => !PERMITTED.includes(name ?? ''));

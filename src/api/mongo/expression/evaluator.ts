@@ -5,7 +5,7 @@
  * projection of one document. If those take long, the step is aborted with `Deferred`. The evaluator finishes
  * the expression in slices and repeats the step, whose expressions then take their results from a journal.
  */
-import { finish, type Steps, WORK_PER_TURN, type WorkBudget } from '../../../base/index.ts';
+import { finish, type Steps, WORK_PER_TURN, WORK_PER_UNIT, type WorkBudget } from '../../../base/index.ts';
 import type { Doc, MaybeValue, Value } from '../bson/index.ts';
 import { Evaluation, type Expression, type Program, SUSPENDED } from './evaluation.ts';
 
@@ -22,15 +22,16 @@ interface Outcome {
 }
 
 /** The outcomes of a step's expressions, in the order of their calls. */
-export type Journal = Outcome[];
+type Journal = Outcome[];
 
-/** Aborts a step. Await `finish`, and repeat the step with the same input and journal. */
+/** Aborts a step. Call `advance` until it returns true, and repeat the step with the same input and journal. */
 export class Deferred extends Error {
-  readonly finish: () => Promise<void>;
+  /** Evaluates the expression for about `workMax`. */
+  readonly advance: (workMax: number) => boolean;
 
-  constructor(finish: () => Promise<void>) {
+  constructor(advance: Deferred['advance']) {
     super('an expression is evaluated in slices');
-    this.finish = finish;
+    this.advance = advance;
   }
 }
 
@@ -93,12 +94,9 @@ export function inSteps<T>(steps: Steps<T>): T {
   return running ? (running.call(() => running.finish(steps) as MaybeValue, NO_ROOT) as T) : finish(steps);
 }
 
-/** A write that may work this long at once has lost to other writes three times. */
-const URGENT_WORK = 64 * SLICE_WORK;
-
 /** Runs a pass over a large value, which a step defers and journals under `name`. */
 export function deferrable<T>(name: string, steps: Steps<T>): T {
-  return resumably(name, () => (stepping?.isUrgent ? finish(steps) : inSteps(steps)));
+  return resumably(name, () => inSteps(steps));
 }
 
 /** Runs a costly test, which a step may defer. `work` is that of `start`. */
@@ -114,8 +112,6 @@ export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T =>
 
 export class Evaluator {
   readonly budget: WorkBudget;
-  /** Whether the running step makes its passes at once, so that it does not starve. */
-  isUrgent = false;
   /** Set while a step runs. */
   #journal: Journal | undefined;
   #position = 0;
@@ -142,6 +138,30 @@ export class Evaluator {
     }
   }
 
+  /** A step as the body of a write, whose runner decides when to yield. */
+  *steps<Input, T>(step: (input: Input) => T, input: Input): Steps<T> {
+    const journal: Journal = [];
+    for (;;) {
+      try {
+        return this.attempt(step, input, journal);
+      } catch (error) {
+        if (!(error instanceof Deferred)) throw error;
+        do yield;
+        while (!error.advance(WORK_PER_TURN));
+      }
+    }
+  }
+
+  /** The result of a step; undefined if its expressions take about as long as a commit of its own would. */
+  ifQuick<Input, T>(step: (input: Input) => T, input: Input): T | undefined {
+    try {
+      return this.attempt(step, input, [], WORK_PER_UNIT);
+    } catch (error) {
+      if (error instanceof Deferred) return undefined;
+      throw error;
+    }
+  }
+
   /** Runs a step for each input. */
   async map<Input, T>(step: (input: Input) => T, inputs: readonly Input[]): Promise<T[]> {
     const results: T[] = [];
@@ -162,7 +182,6 @@ export class Evaluator {
     stepping = this;
     this.#journal = journal;
     this.#position = 0;
-    this.isUrgent = workMax >= URGENT_WORK;
     // Each repeat may do as much new work as it costs to get there, so that the total stays linear.
     this.#workLeft = workMax + (journal.length * STEP_WORK) / 4;
     try {
@@ -181,10 +200,7 @@ export class Evaluator {
     // A repeated step may take another branch.
     if (position < journal.length && journal[position]?.spec !== spec) journal.length = position;
     if (position === journal.length && !this.#advance(journal, spec, evaluation, this.#workLeft))
-      throw new Deferred(async () => {
-        do await this.budget.turn();
-        while (!this.#advance(journal, spec, evaluation, SLICE_WORK));
-      });
+      throw new Deferred((workMax) => this.#advance(journal, spec, evaluation, workMax));
     const { value, error } = journal[position] as Outcome;
     if (error !== undefined) throw error;
     return value;
@@ -192,7 +208,8 @@ export class Evaluator {
 
   async #repeat<T>(attempt: () => T, first: Deferred): Promise<T> {
     for (let deferred = first; ;) {
-      await deferred.finish();
+      do await this.budget.turn();
+      while (!deferred.advance(SLICE_WORK));
       try {
         return attempt();
       } catch (error) {

@@ -35,7 +35,6 @@ export {
   gathered,
   indexWhere,
   inSteps,
-  type Journal,
   keptAcrossAttempts,
   passesInSteps,
   resumableSteps,

@@ -6,7 +6,7 @@
  */
 
 import { clusterVersionOf } from '../../../account/index.ts';
-import { memoryCap } from '../../../base/index.ts';
+import { isSteps, memoryCap } from '../../../base/index.ts';
 import {
   type ContainerPath,
   decidesNow,
@@ -176,7 +176,9 @@ export class Transaction implements OpenTransaction {
       ? NOT_READ
       : await this.#snapshot.readMany({ path: collection.path, keys: [key] });
     operation.charge += charge;
-    const [change, document] = modification(rows[0]);
+    const modifying = modification(rows[0]);
+    const modified = isSteps(modifying) ? operation.budget.finish(modifying) : modifying;
+    const [change, document] = modified instanceof Promise ? await modified : modified;
     this.noteRead(place);
     // Only a commit after a move compares fingerprints, so an account with one shard computes none. If that
     // account gains a shard meanwhile and the documents move, the commit fails as a conflict.

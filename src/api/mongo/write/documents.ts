@@ -7,13 +7,15 @@
  * that it takes effect only once (retry.ts).
  */
 
-import { isHeavy, KeyedQueue } from '../../../base/index.ts';
-import type { Change, Guard, ItemTransaction, PutChange } from '../../../engine/index.ts';
+import { isHeavy, LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
+import type { Change, Guard, Item, ItemTransaction, PutChange } from '../../../engine/index.ts';
 import { ownTtl, type PathEdit, samePartitionKey, type UpdateProgram } from '../../../resource/index.ts';
 import {
   checkStorable,
   type Doc,
   doc,
+  fromItemSteps,
+  fromItemText,
   isDoc,
   jsonOf,
   MongoError,
@@ -29,7 +31,7 @@ import { timeOf } from '../catalog/time-series.ts';
 import { isEngineError } from '../error-reply.ts';
 import { deferrable } from '../expression/index.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
-import type { Operation } from '../operation.ts';
+import type { Modified, Operation } from '../operation.ts';
 import type { RowDecoder } from '../query/row-matcher.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
@@ -37,7 +39,6 @@ import { storedEdits } from './merge-edits.ts';
 import { throughOverload } from './overload.ts';
 import { isLogged, type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
-import { decidedInSlices } from './slow-decision.ts';
 import { warnOfInvalid } from './validation-warnings.ts';
 
 export interface NewVersion {
@@ -204,13 +205,25 @@ export function changeOf(
   return putOf(operation, collection, decision, current, guard);
 }
 
-const queues = new WeakMap<object, KeyedQueue>();
-
-/** The queue of the operation's region. */
-function queueOf({ services: { catalog } }: Operation): KeyedQueue {
-  const queue = queues.get(catalog) ?? new KeyedQueue();
-  queues.set(catalog, queue);
-  return queue;
+/** Decodes the stored document, and calls `decide` with it, in steps if either takes long. */
+function decisionSteps(
+  { evaluator }: Operation,
+  body: Buffer | undefined,
+  decoder: RowDecoder | undefined,
+  decide: (current: Doc | undefined) => Change,
+): Steps<Change> {
+  if (body === undefined) return evaluator.steps(decide, undefined);
+  if (decoder?.isSlow(body) ?? body.length >= LARGE_TEXT_BYTES)
+    return evaluator.steps(
+      (row) => decide(deferrable('decoding', decoder?.steps(row) ?? fromItemSteps(row))),
+      body,
+    );
+  let current: Doc | undefined;
+  const step = (row: Buffer): Change => {
+    current ??= decoder?.decode(row) ?? fromItemText(row.toString());
+    return decide(current);
+  };
+  return evaluator.steps(step, body);
 }
 
 /** Options of `modifyDocument`. */
@@ -233,7 +246,7 @@ export async function modifyDocument(
   decide: (current: Doc | undefined) => Decision,
   { retry, decoder, guard, findsHidden, isNew }: ModifyOptions = {},
 ): Promise<void> {
-  const { transaction, services, evaluator } = operation;
+  const { transaction, services, budget } = operation;
   let written: Doc | undefined;
   const changeFor = (current: Doc | undefined): Change => {
     const decision = decide(current);
@@ -246,10 +259,11 @@ export async function modifyDocument(
       throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
+  function* modification(item: Buffer | undefined): Steps<Modified> {
+    return [yield* decisionSteps(operation, item, undefined, changeFor), written];
+  }
   if (transaction !== undefined)
-    return decidedInSlices({ evaluator }, changeFor, (attempt) =>
-      transaction.modify(operation, { collection, key }, (item) => [attempt(item), written], isNew),
-    );
+    return transaction.modify(operation, { collection, key }, modification, isNew);
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target =
@@ -260,10 +274,8 @@ export async function modifyDocument(
       hasLogged = isLogged(change);
       return retry?.withResult(change, key.partitionKey, current, written) ?? change;
     };
-    const line = () => [queueOf(operation), JSON.stringify([collection.record.rid, key])] as const;
-    const head = await decidedInSlices({ evaluator, decoder, line }, recordedChangeFor, (attempt) =>
-      throughOverload(operation, () => services.engine.items.modify(target, (item) => attempt(item?.body))),
-    );
+    const body = (item: Item | undefined) => decisionSteps(operation, item?.body, decoder, recordedChangeFor);
+    const head = await throughOverload(operation, () => services.engine.items.modify(target, body, budget));
     recordAttempt(operation, target, head);
     if (retry?.key.owesWitnesses && hasLogged)
       await retry.logWitnesses(collection, key.partitionKey, head.lastTime ?? 0);

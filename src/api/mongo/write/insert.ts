@@ -17,7 +17,6 @@ import { duplicateKey } from './duplicate-key.ts';
 import { decodePositions } from './inserted-positions.ts';
 import { OrderedInsert } from './ordered-insert.ts';
 import { earlierAttempt, RetryableStatement } from './retry.ts';
-import { ifQuick } from './slow-decision.ts';
 import { stageInserts } from './staged-inserts.ts';
 import { WriteBatch } from './write-batch.ts';
 
@@ -86,5 +85,5 @@ function pointInsertOf(operation: Operation, collection: Collection, given: Doc)
     if (body !== undefined) throw duplicateKey(collection, document);
     return { change: insertOf(operation, collection, document), document, result: undefined };
   };
-  return { key: collection.keyOf(document), decide: (body) => ifQuick(operation.evaluator, decide, body) };
+  return { key: collection.keyOf(document), decide: (body) => operation.evaluator.ifQuick(decide, body) };
 }

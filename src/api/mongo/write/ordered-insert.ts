@@ -22,7 +22,6 @@ import { type Insertion, insertInto } from './documents.ts';
 import { decodePositions, encodePositions } from './inserted-positions.ts';
 import { throughOverload } from './overload.ts';
 import { earlierAttempt, RetryableStatement, recordAttempt } from './retry.ts';
-import { ifQuick } from './slow-decision.ts';
 import type { WriteBatch } from './write-batch.ts';
 
 const WINDOW_DOCUMENTS = 512;
@@ -136,7 +135,7 @@ export class OrderedInsert {
       for (let at = this.#start, end = this.#end, bytes = 0; at < end && bytes < WINDOW_BYTES; at++) {
         // The retry records of an earlier attempt may have gaps.
         if (this.#batch.results.has(at)) continue;
-        const entry = ifQuick(this.#operation.evaluator, (position) => this.#entryAt(position), at);
+        const entry = this.#operation.evaluator.ifQuick((position) => this.#entryAt(position), at);
         // A document whose validation takes long begins the next window.
         if (entry === undefined) break;
         const partition = partitionOfKey(record, entry.key.partitionKey);

@@ -19,7 +19,6 @@ import { duplicateKey } from './duplicate-key.ts';
 import { isEquality, namesId } from './independence.ts';
 import { decisionOf } from './matches.ts';
 import { upsertOperators } from './merge-edits.ts';
-import { ifQuick } from './slow-decision.ts';
 
 /** The result of a statement of `update` or `delete`. */
 export interface Counts {
@@ -68,7 +67,7 @@ export function pointWriteOf(
     const change = changeOf(operation, collection, decisionOf(query, update), current, query.guard);
     return { change, document: update.doc, result: { matched: 1, modified: Number(update.isModified) } };
   };
-  return { key, decide: (body) => ifQuick(operation.evaluator, decide, body) };
+  return { key, decide: (body) => operation.evaluator.ifQuick(decide, body) };
 }
 
 /** The unique index that may guard an upsert. */
@@ -94,7 +93,7 @@ export function guessOf(
 ): PointWrite<Counts> | undefined {
   const { collection, options } = query;
   const { evaluator } = query.operation;
-  const document = ifQuick(evaluator, (own) => upserted(own, updater), query);
+  const document = evaluator.ifQuick((own) => upserted(own, updater), query);
   if (document === undefined) return undefined;
   // A document has no field with the name of a dotted path.
   const isFixed = (field: string): boolean => {
@@ -106,7 +105,7 @@ export function guessOf(
     if (body !== undefined) throw duplicateKey(collection, document);
     return insertionOf(query, collection, updater, document);
   };
-  return { key: collection.keyOf(document), decide: (body) => ifQuick(evaluator, decide, body), onMiss };
+  return { key: collection.keyOf(document), decide: (body) => evaluator.ifQuick(decide, body), onMiss };
 }
 
 function upserted({ operation, options }: Query, updater: Updater): Doc {

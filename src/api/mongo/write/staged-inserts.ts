@@ -6,7 +6,6 @@ import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { OpenTransaction, Operation } from '../operation.ts';
 import { asInserted, type Insertion, putOf } from './documents.ts';
-import { ifQuick } from './slow-decision.ts';
 import { unlessInvalid, type WriteBatch } from './write-batch.ts';
 
 const WINDOW = { documents: 64, bytes: 256 << 10 };
@@ -48,7 +47,7 @@ function windowAt({ operation, collection, batch }: StagedInserts, position: num
   const byId = new Map<string, Insertion>();
   let bytes = 0;
   for (const given of batch.statements.slice(position, position + WINDOW.documents)) {
-    const insertion = unlessInvalid(() => ifQuick(operation.evaluator, prepare, given));
+    const insertion = unlessInvalid(() => operation.evaluator.ifQuick(prepare, given));
     if (insertion === undefined || byId.has(insertion.key.id)) break;
     byId.set(insertion.key.id, insertion);
     bytes += insertion.change.body.length;

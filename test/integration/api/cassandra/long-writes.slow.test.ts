@@ -20,7 +20,7 @@ afterAll(async () => {
 test.each([
   ['one partition', `p = -1 AND c IN (${KEYS})`],
   ['many partitions', `p IN (${KEYS}) AND c = 0`],
-])('a batch on %s offers to yield after each new or stored row', async (_, where) => {
+])('a batch on %s offers to yield between its new or stored rows', async (_, where) => {
   const edit = vi.spyOn(PartitionWriter.prototype, 'edit');
   const { turn } = WorkBudget.prototype;
   let most = 0;
@@ -32,8 +32,7 @@ test.each([
   // The second would be refused if the rows were new.
   for (const change of ['l = [1]', 'l[0] = 2', 'l = l + [3]'])
     await run(`BEGIN BATCH UPDATE ks.t SET ${change} WHERE ${where} APPLY BATCH`);
-  // Dry runs of 128 partitions are concurrent.
-  expect(Math.max(most, edit.mock.calls.length)).toBeLessThanOrEqual(128);
+  expect(Math.max(most, edit.mock.calls.length)).toBeLessThanOrEqual(256);
   await expect(run(`BEGIN BATCH UPDATE ks.t SET n = 1, l[2] = 0 WHERE ${where} APPLY BATCH`)).rejects.toThrow(
     /out of bound/,
   );

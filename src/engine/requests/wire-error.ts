@@ -12,7 +12,7 @@ import {
   uniqueViolationOf,
 } from '../../errors/index.ts';
 import type { ResultHead } from '../messages.ts';
-import { ResultError } from '../requests/result-error.ts';
+import { ResultError } from './result-error.ts';
 
 /** A DatabaseError as plain data. */
 export interface WireError {
