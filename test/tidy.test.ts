@@ -75,6 +75,10 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
 
 /** The folders and top-level files of a module, from top to bottom. Type imports point downward too. */
 const INNER_ORDERS: Readonly<Record<string, string>> = {
+  engine: `index.ts create-engine.ts create-items.ts metering forwarding routing models change-feed feeds
+    transactions attempts engine-options.ts conflicts scripts items consistency throughput definition-guard.ts
+    engine.ts links operations.ts items-interface.ts writes catalog strict-refusals.ts requests
+    transaction-operations.ts model-operations.ts snapshot-protocol.ts messages.ts sorted-request.ts`,
   partition: `index.ts host partition.ts checkpoint flush gc changes receive partition-interfaces.ts write
     read partition-reader.ts replicated-partition.ts state partition-options.ts unique history stored ttl
     dirty indexing cache codec`,

@@ -9,6 +9,7 @@
  * 4. `withSerialCheck` guards the reads that ask to be linearizable (`isSerial`).
  */
 
+import type { AttemptFences } from './attempts/attempt-fences.ts';
 import type { Containers } from './catalog/containers.ts';
 import type { RangeBarrier } from './catalog/range-barrier.ts';
 import { throughSplits } from './catalog/region-partitions.ts';
@@ -21,19 +22,18 @@ import { withConsistency } from './consistency/consistency-layer.ts';
 import type { EngineOptions } from './engine-options.ts';
 import { Feeds } from './feeds/feeds.ts';
 import type { SuspendedReads } from './feeds/range-reader.ts';
+import type { SnapshotServer } from './feeds/snapshot-server.ts';
 import { DecidedOperations } from './forwarding/decided-operations.ts';
 import { demandDecider, withSerialCheck } from './forwarding/forwarded-operations.ts';
-import type { Forwarder } from './forwarding/forwarder.ts';
 import { runBatch } from './items/item-batch.ts';
 import { runBulk } from './items/item-bulk.ts';
 import { ItemOperations } from './items/item-operations.ts';
 import { deletePartitionKey } from './items/partition-key-deletion.ts';
 import type { Items } from './items-interface.ts';
+import type { Forwarder } from './links/forwarder.ts';
 import type { PartitionScope } from './model-operations.ts';
-import type { AttemptFences } from './models/attempt-fences.ts';
 import { ModelReads } from './models/model-reads.ts';
 import type { ReadName } from './operations.ts';
-import type { SnapshotServer } from './remote/snapshot-server.ts';
 import type { TokenSeal } from './requests/token-seal.ts';
 import { ScriptOperations } from './scripts/script-operations.ts';
 import type { ScriptTransactionOptions } from './scripts/script-transaction.ts';
@@ -44,7 +44,7 @@ import type { OpenTransactions } from './transactions/open-transactions.ts';
 import type { PreparedTransactions } from './transactions/prepared-transactions.ts';
 import { shardAttempts } from './transactions/shard-attempts.ts';
 import { transactionOperations } from './transactions/transaction-steps.ts';
-import type { WriteAttempts } from './writes/write-attempts.ts';
+import type { WriteAttempts } from './writes/write-interfaces.ts';
 
 /** The parts that clients' requests share with those that other regions forward. */
 export interface SharedParts {

@@ -9,14 +9,14 @@ import type { PartitionHost, PartitionReader } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
 import type { Peer } from './conflicts/conflict-barrier.ts';
+import type { ShardLease } from './consistency/lease-gate.ts';
 import type { LevelGate } from './consistency/level-gate.ts';
-import type { Forwarder } from './forwarding/forwarder.ts';
 import type { ItemOperationsOptions } from './items/item-operations.ts';
 import type { OtherShards } from './items-interface.ts';
-import type { ShardLease } from './routing/lease-gate.ts';
+import type { Forwarder } from './links/forwarder.ts';
+import type { VoteLinks } from './links/votes.ts';
 import type { RefusalLog } from './strict-refusals.ts';
 import type { SharedBudgets } from './throughput/shared-budgets.ts';
-import type { VoteLinks } from './transactions/votes.ts';
 
 export interface EngineOptions {
   /** Reports a problem that the operator should know of. */

@@ -4,107 +4,17 @@
  * Every operation rejects with DatabaseError for errors that the caller caused or must handle.
  */
 
-import type { AccountState, ContainerRecord, DatabaseRecord } from '../account/index.ts';
-import type { Json, JsonObject } from '../base/index.ts';
-import type { IndexFigures } from '../index/index.ts';
-import type { ContainerModel, Filter, Model, PartitionKey, Throughput } from '../resource/index.ts';
-import type { MissingIndexes, QuerySpec } from '../sql/index.ts';
+import type { AccountState } from '../account/index.ts';
+import type { JsonObject } from '../base/index.ts';
+import type { PartitionKey } from '../resource/index.ts';
 import type { AccessResources } from './catalog/access-resources.ts';
+import type { Resources } from './catalog/resources-interface.ts';
 import type { ScriptResources } from './catalog/script-resources.ts';
 import type { KeyProposals } from './catalog/unique-key-proposal.ts';
-import type { Conflicts } from './conflicts/conflict-feed.ts';
-import type { LongRequests } from './forwarding/long-requests.ts';
-import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './forwarding/questions.ts';
 import type { EngineItems } from './items-interface.ts';
-import type { ContainerPath, ContainerUsage, RequestContext, ResultHead } from './messages.ts';
-
-/** Metadata as the SQL protocol shows it: complete resources with `_rid`, `_self`, `_etag`, `_ts`. */
-export interface Resources {
-  listDatabases(): JsonObject[];
-  readDatabase(database: string): JsonObject;
-  createDatabase(body: JsonObject, throughput: Throughput | undefined, model?: Model): Promise<JsonObject>;
-  /** Replaces the database's model. */
-  replaceDatabase(database: string, model: Model, ifMatch?: string): Promise<JsonObject>;
-  /** The record, with its model and etag. @throws `NotFound` */
-  databaseOf(database: string): DatabaseRecord;
-  /** `ifEmpty`: fails with `PreconditionFailed` if the database has a container. */
-  deleteDatabase(database: string, ifMatch?: string, ifEmpty?: boolean): Promise<void>;
-  /**
-   * @throws DatabaseError `PreconditionFailed` if another API has a container in it.
-   */
-  dropMongoDatabase(database: string): Promise<void>;
-  listContainers(database: string): JsonObject[];
-  readContainer(path: ContainerPath): JsonObject;
-  /** With a model, the body may omit the partition key: the container is then one logical partition. */
-  createContainer(
-    database: string,
-    body: JsonObject,
-    throughput: Throughput | undefined,
-    model?: ContainerModel,
-  ): Promise<JsonObject>;
-  /** Keeps the container's model unless `model` is given. @throws UniqueViolation of a new unique key. */
-  replaceContainer(
-    path: ContainerPath,
-    body: JsonObject,
-    ifMatch?: string,
-    model?: ContainerModel,
-  ): Promise<JsonObject>;
-  /** From now on, the time to live of the container's items counts from their `_ts`; see `isRestored`. */
-  acceptCopies(path: ContainerPath): Promise<void>;
-  /**
-   * Gives a container another id, and deletes the containers `deletedRids` in the same step. For a copy,
-   * `filledBy` is the only region that has written to it.
-   */
-  renameContainer(rid: string, id: string, deletedRids: readonly string[], filledBy?: string): Promise<void>;
-  /** Replaces a container by an empty one with a new rid. */
-  truncateContainer(path: ContainerPath): Promise<void>;
-  /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
-  deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
-  /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */
-  keepDropped(containerRid: string): Promise<void>;
-  listPartitionKeyRanges(path: ContainerPath): JsonObject[];
-  listOffers(): JsonObject[];
-  readOffer(rid: string): JsonObject;
-  /** With `migrateTo`, the offer keeps its rate if it can, and the body's is ignored. */
-  replaceOffer(
-    rid: string,
-    body: JsonObject,
-    ifMatch?: string,
-    migrateTo?: Throughput['kind'],
-  ): Promise<JsonObject>;
-  /**
-   * Resolves a database to its rid, for request signing and `x-ms-content-path`.
-   *
-   * @throws `OwnerNotFound` / `NotFound`.
-   */
-  databaseRid(database: string): string;
-  /** The partition key definition, for query plans. */
-  containerOf(path: ContainerPath): ContainerRecord;
-  /** The indexes that a query or a scan's filter lacks; none if the query or the path is not valid. */
-  missingIndexes(path: ContainerPath, query: QuerySpec | Filter): MissingIndexes;
-  /** The usage of a container, or of one of its ranges. */
-  usage(path: ContainerPath, rangeId?: string): ContainerUsage | Promise<ContainerUsage>;
-  /** The size and use in this region of each index of the container's policy. */
-  indexFigures(path: ContainerPath): Promise<IndexFigures[]>;
-}
-
-/** A stored procedure call. ScriptResources manages the procedures themselves. */
-export interface ScriptExecution extends RequestContext {
-  readonly path: ContainerPath;
-  /** Id or rid of the procedure. */
-  readonly id: string;
-  /** The logical partition that the procedure runs in. */
-  readonly partitionKey: PartitionKey | undefined;
-  readonly arguments: readonly Json[];
-  /** Whether to capture the procedure's log output. */
-  readonly isLogging: boolean;
-}
-
-export interface ScriptResult extends ResultHead {
-  /** The procedure's response body as JSON text; empty if it set none. */
-  readonly body: Buffer;
-  readonly log: string;
-}
+import type { LongRequests } from './links/long-requests.ts';
+import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers } from './links/questions.ts';
+import type { ContainerPath, ScriptExecution, ScriptResult } from './messages.ts';
 
 /** Script management and stored procedure execution. */
 export interface Scripts extends ScriptResources {
@@ -156,4 +66,22 @@ export interface Engine {
   readonly conflicts: Conflicts;
   /** Takes request units from a container's budgets, for work outside the engine. */
   readonly pay: (request: { readonly path: ContainerPath }, units: number) => Promise<void>;
+}
+
+/**
+ * Conflicts as complete resources; `id` may be an entry's id or its rid. A request that names a partition key
+ * finds only the entries of items with that key.
+ */
+export interface Conflicts {
+  /**
+   * In the order in which the losing writes were made. `withDetails` adds each entry's `details`. Hidden
+   * older items are listed only `withHidden`, so that a program which empties the feed discards none.
+   */
+  list(path: ContainerPath, withDetails?: boolean, withHidden?: boolean): Promise<JsonObject[]>;
+  /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
+  read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
+  /** Ends the conflict in every region. @throws DatabaseError as `read`. */
+  delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
+  /** Whether a race for a unique value, or a retry, awaits its correction. */
+  awaitsCorrection(path: ContainerPath): Promise<boolean>;
 }

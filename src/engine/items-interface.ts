@@ -1,5 +1,3 @@
-import type { WorkBudget } from '../base/index.ts';
-import type { LogMarks, LogMarksRequest } from './change-feed/log-marks.ts';
 import type {
   BatchRequest,
   BatchResult,
@@ -15,23 +13,15 @@ import type {
   KeyDeletion,
   LogHeads,
   LogHeadsRequest,
+  LogMarks,
+  LogMarksRequest,
   QueryRequest,
   ResultHead,
 } from './messages.ts';
-import type {
-  Body,
-  Change,
-  Item,
-  ItemTransaction,
-  ModelOperations,
-  ModifyTarget,
-  PartitionScope,
-  Retried,
-  Valued,
-} from './model-operations.ts';
-import type { SnapshotRequest, SnapshotResult } from './remote/snapshot-protocol.ts';
-import type { JointBody, JointResult, JointScope, TransactionOperations } from './transaction-operations.ts';
-import type { WriteAttempts } from './writes/write-attempts.ts';
+import type { ModelOperations } from './model-operations.ts';
+import type { SnapshotRequest, SnapshotResult } from './snapshot-protocol.ts';
+import type { TransactionOperations } from './transaction-operations.ts';
+import type { ModelWrites, WriteAttempts } from './writes/write-interfaces.ts';
 
 /**
  * Item operations, with the guarantees of the account's consistency level. Caller errors and expected
@@ -67,42 +57,6 @@ export interface Items extends ModelOperations, TransactionOperations, WriteAtte
   bulk(request: BulkRequest): Promise<BulkResult>;
   /** Serves another shard, which meters the client's request. */
   snapshot(request: SnapshotRequest): Promise<SnapshotResult>;
-}
-
-/**
- * The writes that run a body, above all layers of `Items`. With `budget`, that of its request, a body may take
- * longer than an operation has.
- */
-export interface ModelWrites {
-  /**
-   * Atomic read-modify-write. The status is 201 (created), 200 (replaced), 204 (deleted) or 304 (nothing
-   * written); `body` and `etag` describe the item afterwards, if it exists.
-   */
-  modify(
-    target: ModifyTarget,
-    decide: Body<Item | undefined, Change>,
-    budget?: WorkBudget,
-  ): Promise<ItemResult & Retried>;
-  /** Commits all writes of `body` as one log entry. */
-  transact<T>(
-    scope: PartitionScope,
-    body: Body<ItemTransaction, T>,
-    budget?: WorkBudget,
-  ): Promise<Retried & Valued<T>>;
-  /**
-   * Like `transact`, with one `ItemTransaction` for the scope's logical partition and then one for each of
-   * the `others`. All writes have one time, and are applied together in every region. Seeds and restores
-   * keep them together in the containers of `hasJointCommits`.
-   * In several shards (see `shardFor`) they commit in two phases, each shard with a time of its own. Only
-   * the logical partitions, `retry` and `afterTime` of the scope count then. The body's writes never
-   * throw: the call itself rejects with a violation of a unique key.
-   * @throws DatabaseError `BadRequest` for several shards with a `reserver`.
-   */
-  transactMany<T>(
-    scope: JointScope,
-    body: JointBody<T>,
-    budget?: WorkBudget,
-  ): Promise<JointResult & Valued<T>>;
 }
 
 /** What an API gets. */

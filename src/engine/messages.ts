@@ -1,6 +1,7 @@
 /** The requests that a region takes, and their results, as plain data. */
 
 import type { ConsistencyLevel, Positions } from '../account/index.ts';
+import type { Json } from '../base/index.ts';
 import type { HybridTime, Origin } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { Decision } from '../partition/index.ts';
@@ -361,4 +362,39 @@ export interface LogHeads {
    * By container rid and partition id. It includes writes in flight, and omits partitions that are not open.
    */
   readonly heads: ReadonlyMap<string, ReadonlyMap<string, LogHead>>;
+}
+
+export interface LogMarksRequest extends RequestContext, Pick<ChangeRequest, 'fenceTime'> {
+  /** The path of any container in the shard. */
+  readonly path: ContainerPath;
+  readonly shard: number;
+  /** The `digest` of the caller's last answer from this shard. */
+  readonly known?: string | undefined;
+}
+
+export interface LogMarks {
+  readonly digest: string;
+  /**
+   * By container rid: a number that rises with each durable write to its partitions in the shard, as long
+   * as these stay the same. Undefined if the digest is the known one.
+   */
+  readonly marks: ReadonlyMap<string, number> | undefined;
+}
+
+/** A stored procedure call. ScriptResources manages the procedures themselves. */
+export interface ScriptExecution extends RequestContext {
+  readonly path: ContainerPath;
+  /** Id or rid of the procedure. */
+  readonly id: string;
+  /** The logical partition that the procedure runs in. */
+  readonly partitionKey: PartitionKey | undefined;
+  readonly arguments: readonly Json[];
+  /** Whether to capture the procedure's log output. */
+  readonly isLogging: boolean;
+}
+
+export interface ScriptResult extends ResultHead {
+  /** The procedure's response body as JSON text; empty if it set none. */
+  readonly body: Buffer;
+  readonly log: string;
 }

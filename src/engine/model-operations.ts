@@ -9,10 +9,10 @@
  * attempt write.
  *
  * SQL's logic of undefined values and its limit of ten patch operations do not fit these languages. A
- * body commits only if what it has read is unchanged, so it needs no lock. A `Filter` is plain data, so a scan
- * can be forwarded to another region. Where no index proves a match, the engine tests the item, which the API
- * then reads again. Pages and counts are therefore exact, except with word, spatial and regular expression
- * conditions.
+ * body commits only if what it has read is unchanged, so it needs no lock. A `Filter` is plain data, so a
+ * scan can be forwarded to another region. Where no index proves a match, the engine tests the item, which
+ * the API then reads again. Pages and counts are therefore exact, except with word, spatial and regular
+ * expression conditions.
  *
  * A scan's continuation is the last item number, sort values or key. It stays valid in other regions and
  * after splits and merges, and each page reads a new snapshot. An API keeps its schema in the `model` of a
@@ -20,7 +20,7 @@
  */
 import type { Json, Steps } from '../base/index.ts';
 import type { HybridTime } from '../causality/index.ts';
-import type { EarlierOutcome, Guard, RetryKey } from '../partition/index.ts';
+import type { EarlierOutcome, Guard, ItemChange, RetryKey } from '../partition/index.ts';
 import type {
   Bound,
   EpkRange,
@@ -41,8 +41,7 @@ import type {
   RequestContext,
   ResultHead,
 } from './messages.ts';
-import type { PartitionVersion } from './models/container-versions.ts';
-import type { SortedOutcome, SortedRequest } from './models/sorted-request.ts';
+import type { SortedOutcome, SortedRequest } from './sorted-request.ts';
 
 /** One version of an item. */
 export interface Item {
@@ -334,8 +333,8 @@ export interface ScanResult extends FeedResult {
 
 /**
  * Decides a write: at once, or in steps if that may take long. It must be repeatable: only the last run
- * counts, and earlier runs may see items as missing or outdated. An error of the last run aborts the write and
- * reaches the caller. Read the etag and time of a written item only after the write has resolved. Of each
+ * counts, and earlier runs may see items as missing or outdated. An error of the last run aborts the write
+ * and reaches the caller. Read the etag and time of a written item only after the write has resolved. Of each
  * item, only the result of the last write has them.
  */
 export type Body<Input, T> = (input: Input) => T | Steps<T>;
@@ -349,4 +348,12 @@ export interface ModelOperations {
   readRetry(request: RetryRequest): Promise<RetryResult>;
   readMany(request: ReadManyRequest): Promise<ReadManyResult>;
   scan(request: ScanRequest): Promise<ScanResult>;
+}
+
+export interface PartitionVersion {
+  /** Counts are comparable only under one name. A restart, a move, a split and a rollback change it. */
+  readonly name: string;
+  readonly count: number;
+  /** The last changes up to `count`: those that the caller lacks, or none if the partition lacks some too. */
+  readonly changes: readonly ItemChange[];
 }

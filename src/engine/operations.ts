@@ -63,7 +63,7 @@ export interface OperationRequest extends RequestContext {
   readonly triggers?: TriggerNames;
 }
 
-/** Any operation, as a layer sees it. `argument` is the item, the work or the draft, if the operation has one. */
+/** Any operation, as a layer sees it. `argument` is its item, work or draft, if it has one. */
 export type Operation<R extends ResultHead = ResultHead> = (
   request: OperationRequest,
   argument?: unknown,

@@ -1,5 +1,5 @@
 /**
- * Lets the long requests of a home end before a planned move; see engine/forwarding/long-requests.ts. The
+ * Lets the long requests of a home end before a planned move; see engine/links/long-requests.ts. The
  * first notice only waits for those that are running, so an abandoned transaction holds up no client. The
  * second also holds new ones, until the move has begun.
  */

@@ -1,5 +1,5 @@
 import type { ContainerRecord, DatabaseRecord, PartitionRecord } from '../../account/index.ts';
-import { isHiddenDatabase } from '../../account/index.ts';
+import { type AccountState, isHiddenDatabase, isInShard } from '../../account/index.ts';
 import { isJsonObject, isSharedDouble, type Json, parseWithLongs } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { compileIndexingPolicy, type Indexer, parseIndexPath, TermCounter } from '../../index/index.ts';
@@ -285,3 +285,14 @@ export function refuseIndexWrite({ record }: ContainerHandle): void {
   if (record.definition.secondaryIndex !== undefined)
     throw new DatabaseError('Forbidden', 'A global secondary index is read-only. Write to its source.');
 }
+
+/** The partitions that this shard opens itself. The first is always among them, so its shard coordinates. */
+export function ownRecords(
+  state: AccountState,
+  handle: ContainerHandle,
+  records: readonly PartitionRecord[],
+): PartitionRecord[] {
+  return records.filter((record, place) => place === 0 || isInShard(state, handle.record, record));
+}
+
+export const EVERYTHING: EpkRange = { min: '', max: 'FF' };

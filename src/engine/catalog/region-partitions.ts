@@ -22,7 +22,7 @@ import {
   type SplitChild,
 } from '../../partition/index.ts';
 import { historyMinutes, uniqueKeysOf } from '../../resource/index.ts';
-import { redirectTo } from '../routing/redirect.ts';
+import { redirectTo } from '../requests/redirect.ts';
 import { correctsRaces, decidesConditions, replaysUpdates } from './merge-policy.ts';
 
 /** The policies of a container that its partitions apply. */

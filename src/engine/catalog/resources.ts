@@ -39,7 +39,6 @@ import {
 } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { type MissingIndexes, projectedPaths, type QuerySpec } from '../../sql/index.ts';
-import type { Resources } from '../engine.ts';
 import type { ContainerPath, ContainerUsage } from '../messages.ts';
 import { computedPropertiesOf } from './container-handle.ts';
 import type { Containers } from './containers.ts';
@@ -47,6 +46,7 @@ import { indexFigures, type Sampling } from './index-figures.ts';
 import { missingIndexes } from './missing-indexes.ts';
 import { findOffer, offerBody } from './offers.ts';
 import { ownerNotFound, type RegionPartitions } from './region-partitions.ts';
+import type { Resources } from './resources-interface.ts';
 import { type ProposalOptions, withUniqueKeys } from './unique-key-proposal.ts';
 
 export interface ResourcesOptions extends ProposalOptions, Sampling {

@@ -17,10 +17,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter } from '../../partition/index.ts';
 import type { ModelUniqueKey } from '../../resource/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import { ownRecords } from '../feeds/feed-sources.ts';
 import type { ContainerPath } from '../messages.ts';
 import { encodeError } from '../requests/wire-error.ts';
 import { awaitRevision } from './await-revision.ts';
+import { ownRecords } from './container-handle.ts';
 import type { Containers } from './containers.ts';
 import {
   type AgreementOptions,

@@ -17,6 +17,7 @@ import type { PartitionHost, PartitionReader } from '../../partition/index.ts';
 import type { EpkRange } from '../../resource/index.ts';
 import { CooperativeScheduler } from '../../runtime/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { EVERYTHING, ownRecords } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import type { RangeBarrier } from '../catalog/range-barrier.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
@@ -28,8 +29,7 @@ import {
   sessionDemand,
 } from '../consistency/request-gate.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
-import { ownRecords } from '../feeds/feed-sources.ts';
-import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
+import { intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { ChangeRequest, ChangeResult, ContainerPath, ResultHead } from '../messages.ts';
 import { changesCharge, rowsCharge } from '../requests/charge.ts';

@@ -9,7 +9,7 @@ import { type PartitionHost, type PartitionReader, unfinishedIn } from '../../pa
 import { traitsOf } from '../../resource/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
-import type { Forwarder } from '../forwarding/forwarder.ts';
+import type { Forwarder } from '../links/forwarder.ts';
 import type { LogHead, LogHeads, LogHeadsRequest } from '../messages.ts';
 
 interface LogHeadsOptions {

@@ -2,25 +2,8 @@
 import type { Directory } from '../../account/index.ts';
 import type { PartitionHost } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
-import type { ChangeRequest, ContainerPath, RequestContext } from '../messages.ts';
+import type { LogMarks, LogMarksRequest } from '../messages.ts';
 import { fenceAt } from './time-fence.ts';
-
-export interface LogMarksRequest extends RequestContext, Pick<ChangeRequest, 'fenceTime'> {
-  /** The path of any container in the shard. */
-  readonly path: ContainerPath;
-  readonly shard: number;
-  /** The `digest` of the caller's last answer from this shard. */
-  readonly known?: string | undefined;
-}
-
-export interface LogMarks {
-  readonly digest: string;
-  /**
-   * By container rid: a number that rises with each durable write to its partitions in the shard, as long
-   * as these stay the same. Undefined if the digest is the known one.
-   */
-  readonly marks: ReadonlyMap<string, number> | undefined;
-}
 
 export async function logMarks(
   {

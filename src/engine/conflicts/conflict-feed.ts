@@ -29,27 +29,10 @@ import {
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
+import type { Conflicts } from '../engine.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { ContainerPath } from '../messages.ts';
 import { conflictDetails } from './conflict-details.ts';
-
-/**
- * Conflicts as complete resources; `id` may be an entry's id or its rid. A request that names a partition key
- * finds only the entries of items with that key.
- */
-export interface Conflicts {
-  /**
-   * In the order in which the losing writes were made. `withDetails` adds each entry's `details`. Hidden
-   * older items are listed only `withHidden`, so that a program which empties the feed discards none.
-   */
-  list(path: ContainerPath, withDetails?: boolean, withHidden?: boolean): Promise<JsonObject[]>;
-  /** @throws DatabaseError `NotFound`; `BadRequest` for a rid that several conflicts have. */
-  read(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<JsonObject>;
-  /** Ends the conflict in every region. @throws DatabaseError as `read`. */
-  delete(path: ContainerPath, id: string, partitionKey?: PartitionKey): Promise<void>;
-  /** Whether a race for a unique value, or a retry, awaits its correction. */
-  awaitsCorrection(path: ContainerPath): Promise<boolean>;
-}
 
 interface Entry extends OpenConflict {
   readonly partition: PartitionWriter;

@@ -23,7 +23,7 @@ import { parseSessionTokens, type VersionVector } from '../../causality/index.ts
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
-import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
+import type { ForwardedCall, Forwarder } from '../links/forwarder.ts';
 import type { FeedResult, ItemResult, RequestContext, ResultHead } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { JointResult } from '../transaction-operations.ts';

@@ -9,8 +9,8 @@
  * Only Strong and BoundedStaleness need this. An operation that is taken straight from `inner` has no guard.
  */
 
-import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { Items } from '../items-interface.ts';
+import type { ForwardedCall } from '../links/forwarder.ts';
 import type { ChangeRequest, ChangeResult, FeedResult, ItemResult } from '../messages.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
 import type { ConsistencyGuard } from './consistency-guard.ts';

@@ -4,7 +4,7 @@ import type { VersionVector } from '../../causality/index.ts';
 import type { ErrorCode } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
+import type { ForwardedCall, Forwarder } from '../links/forwarder.ts';
 import type { FeedResult, ItemResult, RequestContext } from '../messages.ts';
 import { hedgedRequest } from './hedged-request.ts';
 import type { LevelGate } from './level-gate.ts';

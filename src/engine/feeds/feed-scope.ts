@@ -14,9 +14,9 @@ import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type EpkRange, partitionKeyRange } from '../../resource/index.ts';
 import { AS_ONE_MAX } from '../../sql/index.ts';
-import { type ContainerHandle, partitionsOverlapping } from '../catalog/container-handle.ts';
+import { type ContainerHandle, EVERYTHING, partitionsOverlapping } from '../catalog/container-handle.ts';
 import type { FeedScope, QueryRequest } from '../messages.ts';
-import { EVERYTHING, type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
+import { type FeedStep, type FeedToken, intersectRanges } from './feed-token.ts';
 
 type Following = Pick<QueryRequest, 'followsSplits' | 'keepsFormerRange'>;
 

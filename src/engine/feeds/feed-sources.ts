@@ -7,16 +7,16 @@
  * numbers into a band of their own.
  */
 
-import { type AccountState, isInShard, type PartitionRecord } from '../../account/index.ts';
+import type { PartitionRecord } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
 import { bandSize, JoinedSource, type QuerySource, SourcesApart } from '../../scan/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { OtherShards } from '../items-interface.ts';
 import type { FeedScope } from '../messages.ts';
-import { RemoteSource } from '../remote/remote-source.ts';
 import { loadCharge } from '../requests/charge.ts';
-import type { CellView } from './live-cell-source.ts';
+import type { CellView } from '../snapshot-protocol.ts';
+import { RemoteSource } from './remote-source.ts';
 
 /** A partition that a step reads from. */
 export interface Part {
@@ -47,15 +47,6 @@ export interface OpenParts {
   readonly members: readonly { readonly source: QuerySource; readonly firstNumber: number }[];
   /** The session token of each partition that another shard holds. */
   readonly remoteTokens: readonly string[];
-}
-
-/** The partitions that this shard opens itself. The first is always among them, so its shard coordinates. */
-export function ownRecords(
-  state: AccountState,
-  handle: ContainerHandle,
-  records: readonly PartitionRecord[],
-): PartitionRecord[] {
-  return records.filter((record, place) => place === 0 || isInShard(state, handle.record, record));
 }
 
 /**

@@ -12,6 +12,7 @@
 import { ByteReader, ByteWriter } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { EpkRange, PartitionKey } from '../../resource/index.ts';
+import { EVERYTHING } from '../catalog/container-handle.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 
 /** A key range that is still to be read. */
@@ -146,8 +147,6 @@ export interface FeedStep<T> extends FeedSegment {
    */
   readonly records: readonly [T, ...T[]];
 }
-
-export const EVERYTHING: EpkRange = { min: '', max: 'FF' };
 
 interface Ranged {
   readonly range: EpkRange;

@@ -30,6 +30,7 @@ import {
   sumExplanations,
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
+import { ownRecords } from '../catalog/container-handle.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import {
@@ -38,8 +39,8 @@ import {
   headOf,
   sessionDemand,
 } from '../consistency/request-gate.ts';
-import type { ForwardedCall } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { ForwardedCall } from '../links/forwarder.ts';
 import type { FeedResult, FeedScope, QueryMetrics, QueryRequest, ResultHead } from '../messages.ts';
 import { roundCharge } from '../requests/charge.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
@@ -55,7 +56,7 @@ import {
   servesFormerRanges,
   shareOf,
 } from './feed-scope.ts';
-import { ownRecords, type Part } from './feed-sources.ts';
+import type { Part } from './feed-sources.ts';
 import {
   decodeFeedToken,
   encodeFeedToken,

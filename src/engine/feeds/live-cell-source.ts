@@ -25,15 +25,9 @@ import type { Runtime } from '../../runtime/index.ts';
 import { type IndexScan, type QuerySource, type SourceItem, valueRangeOf } from '../../scan/index.ts';
 import type { CompiledQuery } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
+import type { CellView } from '../snapshot-protocol.ts';
 import { convertedSource } from './converted-source.ts';
 import { scanLiveOrder } from './live-order.ts';
-
-/** How a query reads a table. */
-export interface CellView {
-  readonly nowSeconds: number;
-  /** Whether the query sorts by one term. It then walks an index, even one that holds expired values. */
-  readonly isSortedByColumn: boolean;
-}
 
 const NUMBERS_PER_TURN = 4_096;
 const FIRST_EXPIRY = ['_cql', 'firstExpiry'];

@@ -12,12 +12,12 @@ import {
   type PartialGroups,
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
-import { RemoteSource } from '../remote/remote-source.ts';
-import type { GroupingTask } from '../remote/snapshot-protocol.ts';
 import type { Pace } from '../requests/pace.ts';
+import type { GroupingTask } from '../snapshot-protocol.ts';
 import { compiledFor } from './compile-query.ts';
 import type { OpenParts } from './feed-sources.ts';
 import { hasCells } from './live-cell-source.ts';
+import { RemoteSource } from './remote-source.ts';
 
 interface GroupingContext {
   readonly runtime: Runtime;

@@ -29,22 +29,23 @@ import {
 } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import { headOf } from '../consistency/request-gate.ts';
+import { type PricedPage, pricePage } from '../items/page-price.ts';
 import type { OtherShards } from '../items-interface.ts';
 import type { QueryRequest } from '../messages.ts';
-import { RemoteSource } from '../remote/remote-source.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 import { indexingLimit } from '../requests/indexing-backlog.ts';
 import type { Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
+import type { CellView } from '../snapshot-protocol.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import { narrower } from './feed-scope.ts';
 import { billOtherShards, type OpenParts, openParts, type Part } from './feed-sources.ts';
 import type { FeedStep } from './feed-token.ts';
-import { type CellView, cellViewOf, openLiveCells } from './live-cell-source.ts';
-import { type PricedPage, pricePage } from './page-price.ts';
+import { cellViewOf, openLiveCells } from './live-cell-source.ts';
 import { partitionGrouper } from './partition-groups.ts';
+import { RemoteSource } from './remote-source.ts';
 import type { SuspendedQueries } from './suspended-queries.ts';
 
 export interface RangeReaderOptions {

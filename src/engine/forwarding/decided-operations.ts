@@ -11,16 +11,16 @@ import type { Decision } from '../../partition/index.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import type { Items } from '../items-interface.ts';
+import { homedPartitions, homeMoved, RETRY_SHARE } from '../links/deciders.ts';
+import type { Subject } from '../links/questions.ts';
 import type { ResultHead } from '../messages.ts';
 import { type Operation, type OperationRequest, operationOf } from '../operations.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type { CommitRequest, FinishRequest, JointResult } from '../transaction-operations.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
-import { homedPartitions, homeMoved, RETRY_SHARE } from './deciders.ts';
 import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
 import { type Goal, Majorities } from './majorities.ts';
 import { partitionsAt } from './positions.ts';
-import type { Subject } from './questions.ts';
 
 type Options = EngineOptions & ForwardingOptions & { readonly transactions: Pick<OpenTransactions, 'get'> };
 type Run<R, G, A> = (request: R, argument: G) => Promise<A>;

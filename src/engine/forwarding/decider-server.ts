@@ -2,16 +2,8 @@
 import { DatabaseError } from '../../errors/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Items } from '../items-interface.ts';
-import type { BatchResult } from '../messages.ts';
-import type { OperationRequest } from '../operations.ts';
-import { encodeError, withErrors } from '../requests/wire-error.ts';
-import { verdictToSend } from '../routing/shard-calls.ts';
-import { RETRY_SHARE } from './deciders.ts';
-import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
-import { unreached } from './forwarder.ts';
-import { describeError } from './forwarding-listener.ts';
-import type { PartitionHolds } from './partition-holds.ts';
-import { lacksWrites, positionsOf, reachPositions } from './positions.ts';
+import { RETRY_SHARE } from '../links/deciders.ts';
+import { unreached } from '../links/forwarder.ts';
 import type {
   DeciderQuestion,
   ForwardedAttempt,
@@ -19,7 +11,15 @@ import type {
   RequestHandlers,
   Subject,
   WholeName,
-} from './questions.ts';
+} from '../links/questions.ts';
+import type { BatchResult } from '../messages.ts';
+import type { OperationRequest } from '../operations.ts';
+import { encodeError, withErrors } from '../requests/wire-error.ts';
+import { verdictToSend } from '../routing/shard-calls.ts';
+import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
+import { describeError } from './forwarding-listener.ts';
+import type { PartitionHolds } from './partition-holds.ts';
+import { lacksWrites, positionsOf, reachPositions } from './positions.ts';
 
 interface DeciderServerOptions extends ForwardingOptions {
   /** They must not forward again. */

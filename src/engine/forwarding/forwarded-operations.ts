@@ -11,14 +11,6 @@ import { assert } from '../../base/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import type { Items } from '../items-interface.ts';
-import type { BatchResult } from '../messages.ts';
-import type { PartitionScope } from '../model-operations.ts';
-import { isReadOperation, type OperationRequest } from '../operations.ts';
-import { ResultError } from '../requests/result-error.ts';
-import { MISPLACED } from '../requests/uncommitted.ts';
-import { decodeError, withErrors } from '../requests/wire-error.ts';
-import { demandFit } from '../routing/message-size.ts';
-import { type Attempt, bodiesOf, type Replayed, replayedOf } from '../writes/draft.ts';
 import {
   decidesNow,
   homedPartitions,
@@ -27,12 +19,20 @@ import {
   isRefusal,
   otherHome,
   untilDecided,
-} from './deciders.ts';
-import { answerOf, type Forwarder } from './forwarder.ts';
-import { Outages } from './outages.ts';
+} from '../links/deciders.ts';
+import { answerOf, type Forwarder } from '../links/forwarder.ts';
+import { Outages } from '../links/outages.ts';
+import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from '../links/questions.ts';
+import type { BatchResult } from '../messages.ts';
+import type { PartitionScope } from '../model-operations.ts';
+import { isReadOperation, type OperationRequest } from '../operations.ts';
+import { demandFit } from '../requests/message-size.ts';
+import { ResultError } from '../requests/result-error.ts';
+import { MISPLACED } from '../requests/uncommitted.ts';
+import { decodeError, withErrors } from '../requests/wire-error.ts';
+import { type Attempt, bodiesOf, type Replayed, replayedOf } from '../writes/draft.ts';
 import type { PartitionHolds } from './partition-holds.ts';
 import { notApplied, type PositionOptions, positionsOf, reachPositions } from './positions.ts';
-import type { AttemptAnswer, Outcome, Position, Subject, WholeName } from './questions.ts';
 
 export interface ForwardingOptions extends PositionOptions {
   readonly region: string;

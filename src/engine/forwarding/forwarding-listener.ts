@@ -12,12 +12,12 @@ import {
 } from '../../runtime/index.ts';
 import type { KeyRequest } from '../catalog/key-agreement.ts';
 import type { Items } from '../items-interface.ts';
+import { type HEARTBEAT, STOPPING } from '../links/decider-link.ts';
+import type { RelayedCall } from '../links/decider-routes.ts';
+import type { ForwardedCall, Forwarder } from '../links/forwarder.ts';
+import type { DeciderQuestion, Outcome } from '../links/questions.ts';
 import { isReadOperation, operationOf, type ReadName } from '../operations.ts';
 import { encodeError, type WireError } from '../requests/wire-error.ts';
-import { type HEARTBEAT, STOPPING } from './decider-link.ts';
-import type { RelayedCall } from './decider-routes.ts';
-import type { ForwardedCall, Forwarder } from './forwarder.ts';
-import type { DeciderQuestion, Outcome } from './questions.ts';
 
 /** Serves all that other regions send, except for the reads that any region may serve. */
 export type ServeForwarded = (question: DeciderQuestion | KeyRequest) => Promise<Outcome>;

@@ -15,8 +15,8 @@ import { sleep } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import type { Position } from '../links/questions.ts';
 import { partitionsAt } from './positions.ts';
-import type { Position } from './questions.ts';
 import { QUORUM_API } from './region-quorums.ts';
 import { unlessRefused } from './region-shards.ts';
 

@@ -4,7 +4,7 @@
  * wait. A hold only orders attempts: each attempt is still validated, so a lost or expired hold is harmless.
  */
 import type { Runtime } from '../../runtime/index.ts';
-import type { Subject } from './questions.ts';
+import type { Subject } from '../links/questions.ts';
 
 /** The longest wait for a holder that has gone silent. */
 const HOLD_MS_MAX = 1_000;

@@ -15,9 +15,9 @@ import type { Containers } from '../catalog/containers.ts';
 import { servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import { presentToken, sessionTokenOf } from '../consistency/request-gate.ts';
-import { isRedirect } from '../routing/redirect.ts';
-import { RETRY_SHARE } from './deciders.ts';
-import type { Place, Position } from './questions.ts';
+import { RETRY_SHARE } from '../links/deciders.ts';
+import type { Place, Position } from '../links/questions.ts';
+import { isRedirect } from '../requests/redirect.ts';
 
 export interface PositionOptions {
   readonly runtime: Runtime;

@@ -20,8 +20,8 @@ import { type Origin, withoutLanes } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep, waitUntil } from '../../runtime/index.ts';
 import type { Engine } from '../engine.ts';
+import type { Place, Position } from '../links/questions.ts';
 import { recordsAt } from './positions.ts';
-import type { Place, Position } from './questions.ts';
 import { type RegionShards, unlessRefused } from './region-shards.ts';
 import { RegionVectors } from './region-vectors.ts';
 

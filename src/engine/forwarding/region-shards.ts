@@ -4,10 +4,10 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { Engine } from '../engine.ts';
+import type { ForwardedRequest, Outcome, Place, Position } from '../links/questions.ts';
 import type { ContainerPath } from '../messages.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { partitionsAt } from './positions.ts';
-import type { ForwardedRequest, Outcome, Place, Position } from './questions.ts';
 import { RegionVectors } from './region-vectors.ts';
 
 const NO_PATH: ContainerPath = { database: '', container: '' };

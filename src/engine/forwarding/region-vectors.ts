@@ -1,8 +1,8 @@
 /** The writes that one region is known to have had, by partition. */
 import type { AccountState, PartitionRecord } from '../../account/index.ts';
 import { parseSessionTokens, VersionVector } from '../../causality/index.ts';
+import type { Position } from '../links/questions.ts';
 import { partitionsAt } from './positions.ts';
-import type { Position } from './questions.ts';
 
 export class RegionVectors {
   /** A record is immutable, so an entry ends with a change of its partition. */

@@ -26,15 +26,22 @@ import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import { decidesConditions, hasRivalWriters } from '../catalog/merge-policy.ts';
 import type { Engine } from '../engine.ts';
+import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } from '../links/deciders.ts';
+import { answerOf } from '../links/forwarder.ts';
+import type { LongRequests } from '../links/long-requests.ts';
+import { Outages } from '../links/outages.ts';
+import type {
+  ForwardedRequest,
+  Outcome,
+  Place,
+  Position,
+  RequestHandlers,
+  Subject,
+} from '../links/questions.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
-import { decidesNow, homedPartitions, homeMoved, RETRY_SHARE, untilDecided } from './deciders.ts';
-import { answerOf } from './forwarder.ts';
-import type { LongRequests } from './long-requests.ts';
-import { Outages } from './outages.ts';
 import { lacksWrites, notApplied } from './positions.ts';
-import type { ForwardedRequest, Outcome, Place, Position, RequestHandlers, Subject } from './questions.ts';
 import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
 import { RegionShards, unlessMissing, unlessRefused } from './region-shards.ts';
 

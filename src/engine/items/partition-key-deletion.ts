@@ -7,7 +7,7 @@ import { type ContainerHandle, partitionFor } from '../catalog/container-handle.
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone, throughSplits } from '../catalog/region-partitions.ts';
 import { checkConsistency, checkIntendedContainer, headOf } from '../consistency/request-gate.ts';
-import { demandHome } from '../forwarding/deciders.ts';
+import { demandHome } from '../links/deciders.ts';
 import type { KeyDeletion, ResultHead } from '../messages.ts';
 import { sizeCharge } from '../requests/charge.ts';
 import { tooLate } from '../requests/deadlines.ts';

@@ -2,16 +2,9 @@
  * Gives the visible state of each partition a *version*, which counts the changes of its items. A cache sends
  * the versions that it has, and gets the changes since then.
  */
-import type { ItemChange, PartitionReader } from '../../partition/index.ts';
+import type { PartitionReader } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-
-export interface PartitionVersion {
-  /** Counts are comparable only under one name. A restart, a move, a split and a rollback change it. */
-  readonly name: string;
-  readonly count: number;
-  /** The last changes up to `count`: those that the caller lacks, or none if the partition lacks some too. */
-  readonly changes: readonly ItemChange[];
-}
+import type { PartitionVersion } from '../model-operations.ts';
 
 const names = new WeakMap<PartitionReader, string>();
 

@@ -17,9 +17,13 @@ import { itemKey, type PartitionHost, type PartitionReader } from '../../partiti
 import { type EpkRange, type FilterPath, TOKEN_PROPERTY } from '../../resource/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
 import { isDecidable, planFilterSteps, type QuerySource } from '../../scan/index.ts';
+import type { AttemptFences } from '../attempts/attempt-fences.ts';
+import { lacksWriter, logWitnesses, type WitnessOptions } from '../attempts/retry-witnesses.ts';
 import {
   type ContainerHandle,
+  EVERYTHING,
   effectiveKeyOf,
+  ownRecords,
   partitionFor,
   partitionsOverlapping,
 } from '../catalog/container-handle.ts';
@@ -27,11 +31,11 @@ import type { Containers } from '../catalog/containers.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
 import { convertedSource } from '../feeds/converted-source.ts';
 import { scopeOf } from '../feeds/feed-scope.ts';
-import { billOtherShards, openParts, ownRecords, type Part, type PartsScope } from '../feeds/feed-sources.ts';
-import { EVERYTHING, intersectRanges } from '../feeds/feed-token.ts';
-import type { ForwardedCall, Forwarder } from '../forwarding/forwarder.ts';
+import { billOtherShards, openParts, type Part, type PartsScope } from '../feeds/feed-sources.ts';
+import { intersectRanges } from '../feeds/feed-token.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import type { OtherShards } from '../items-interface.ts';
+import type { ForwardedCall, Forwarder } from '../links/forwarder.ts';
 import type { FeedResult, ResultHead } from '../messages.ts';
 import type {
   IdRange,
@@ -49,7 +53,6 @@ import { beginPace } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
-import type { AttemptFences } from './attempt-fences.ts';
 import { versionsOf } from './container-versions.ts';
 import { scanDistinct } from './distinct-scan.ts';
 import { compileRegex } from './filter-regex.ts';
@@ -57,7 +60,6 @@ import { scanInKeyOrder } from './key-order-scan.ts';
 import { type NearestTarget, scanNearest } from './nearest-scan.ts';
 import { chooseOrderIndex } from './order-index.ts';
 import { OrderedScan, type OrderPosition } from './ordered-scan.ts';
-import { lacksWriter, logWitnesses, type WitnessOptions } from './retry-witnesses.ts';
 import { ScanPage } from './scan-page.ts';
 import {
   keyOrderWindow,

@@ -16,8 +16,8 @@ import {
   Spellings,
   textAfter,
 } from '../../index/index.ts';
+import type { SortedBranch } from '../sorted-request.ts';
 import { compileRegex } from './filter-regex.ts';
-import type { SortedBranch } from './sorted-request.ts';
 
 /**
  * Returns a test that rejects entries whose untruncated string fails a pattern. It caches the last verdict.

@@ -36,10 +36,10 @@ import {
   scopeOfRange,
   type WalkPosition,
 } from '../../scan/index.ts';
+import type { IndexTraits, SortedBranch, SortedOutcome, SortedRequest } from '../sorted-request.ts';
 import { patternTest, spellingSkips } from './pattern-keys.ts';
 import type { ScanPage } from './scan-page.ts';
 import { estimateGroups } from './sorted-estimates.ts';
-import type { IndexTraits, SortedBranch, SortedOutcome, SortedRequest } from './sorted-request.ts';
 
 /** The position of each branch; `false` before its start. */
 export type SortedPosition = readonly (WalkPosition | false)[];

@@ -3,10 +3,10 @@ import type { Directory } from '../../account/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { FeedScope, ItemResult, ItemTarget } from '../messages.ts';
-import { timedConflicts, withDeadlines } from './deadline-layer.ts';
+import { timedConflicts, withDeadlines } from '../metering/deadline-layer.ts';
+import { Meter } from '../metering/meter.ts';
+import { OperationRunner } from '../metering/operation-runner.ts';
 import { Deadlines } from './deadlines.ts';
-import { Meter } from './meter.ts';
-import { OperationRunner } from './operation-runner.ts';
 
 /** A clock that a test moves. */
 function clock() {

@@ -5,14 +5,20 @@
  */
 
 import { WORK_PER_UNIT, WorkBudget } from '../../base/index.ts';
-import type { CooperativeScheduler } from '../../runtime/index.ts';
-import type { EngineOptions } from '../engine-options.ts';
+import type { CooperativeScheduler, Runtime } from '../../runtime/index.ts';
 import { readTooLate } from './deadlines.ts';
 
 /** A scan that finds little returns what it has, and a continuation, after this share of its time. */
 const PAGE_TIME_SHARE = 0.6;
 /** Optional index lookups end after this share. */
 const GATHERING_TIME_SHARE = 0.3;
+
+interface Timing {
+  readonly runtime: Runtime;
+  readonly operationTimeoutMs: number;
+  /** `extraMs` is what is added to the timeout now. */
+  readonly lease?: { readonly extraMs: () => number } | undefined;
+}
 
 /** The time budget of one page of a query, list or change feed. */
 export interface Pace {
@@ -32,7 +38,7 @@ export interface Pace {
 
 /** Starts a page's time budget now. */
 export function beginPace(
-  { runtime, operationTimeoutMs, lease }: Pick<EngineOptions, 'runtime' | 'operationTimeoutMs' | 'lease'>,
+  { runtime, operationTimeoutMs, lease }: Timing,
   scheduler: CooperativeScheduler,
 ): Pace {
   const startMs = runtime.monotonicMs();

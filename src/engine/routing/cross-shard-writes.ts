@@ -7,6 +7,7 @@ import { DatabaseError } from '../../errors/index.ts';
 import { etagWithin, timeOfEtag } from '../../resource/index.ts';
 import { type Runtime, retry, sleep } from '../../runtime/index.ts';
 import type { Valued } from '../model-operations.ts';
+import { demandFit } from '../requests/message-size.ts';
 import { isOverload, overloaded } from '../requests/overload.ts';
 import type { JointBody, JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
 import {
@@ -16,7 +17,6 @@ import {
 } from '../transactions/cross-shard-commit.ts';
 import { type Assumptions, Draft, joinId, readKey, splitId, WRITE_WORK } from '../writes/draft.ts';
 import { BodyRuns } from '../writes/write-runner.ts';
-import { demandFit } from './message-size.ts';
 import { shardFor } from './shard-router.ts';
 
 /** The share of the operation timeout during which it begins new attempts. */

@@ -1,8 +1,8 @@
+import type { LeaseGate } from '../consistency/lease-gate.ts';
 import type { Engine } from '../engine.ts';
 import { defineItems, OPERATIONS, type Operation, operationOf } from '../operations.ts';
+import { isRedirect } from '../requests/redirect.ts';
 import { modelWrites, type WriteRunnerOptions } from '../writes/write-runner.ts';
-import type { LeaseGate } from './lease-gate.ts';
-import { isRedirect } from './redirect.ts';
 
 type Method = (...all: unknown[]) => unknown;
 

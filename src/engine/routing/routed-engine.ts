@@ -11,12 +11,12 @@ import type { EngineItems, Items } from '../items-interface.ts';
 import type { ResultHead } from '../messages.ts';
 import { defineItems } from '../operations.ts';
 import { throughIndexing } from '../requests/indexing-backlog.ts';
+import { demandFit, demandShallow } from '../requests/message-size.ts';
 import { TokenSeal } from '../requests/token-seal.ts';
 import { decodeError, withErrors } from '../requests/wire-error.ts';
 import { bodiesOf, replayedOf } from '../writes/draft.ts';
 import { modelWrites } from '../writes/write-runner.ts';
 import { spansShards, transactAcrossShards } from './cross-shard-writes.ts';
-import { demandFit, demandShallow } from './message-size.ts';
 import {
   awaitsCorrection,
   indexFigures,

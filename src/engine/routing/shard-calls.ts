@@ -2,13 +2,19 @@
 
 import { assert, type JsonObject } from '../../base/index.ts';
 import type { ContainerModel, EpkRange, ModelUniqueKey, PartitionKey } from '../../resource/index.ts';
-import type { Engine, ScriptExecution } from '../engine.ts';
+import type { Engine } from '../engine.ts';
 import type { Items } from '../items-interface.ts';
-import type { BatchRequest, BulkRequest, ContainerPath, RequestContext } from '../messages.ts';
+import type {
+  BatchRequest,
+  BulkRequest,
+  ContainerPath,
+  RequestContext,
+  ScriptExecution,
+} from '../messages.ts';
 import type { PartitionScope, ReadManyRequest } from '../model-operations.ts';
+import { demandFit } from '../requests/message-size.ts';
 import { encodeError, type WireError, withErrors } from '../requests/wire-error.ts';
 import { type Attempt, type Replayed, type Verdict, verdictOf } from '../writes/draft.ts';
-import { demandFit } from './message-size.ts';
 
 /** The first argument of every operation. */
 export interface Addressed extends RequestContext {

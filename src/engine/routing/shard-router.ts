@@ -24,16 +24,16 @@ import { partitionKeyRange } from '../../resource/index.ts';
 import { outlastReply, type Runtime, sleep } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import { ownerNotFound, rangeGone } from '../catalog/region-partitions.ts';
+import type { ShardLease } from '../consistency/lease-gate.ts';
 import type { ContainerPath } from '../messages.ts';
 import type { PartitionScope, Retried } from '../model-operations.ts';
 import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
+import { redirectionOf } from '../requests/redirect.ts';
 import { MISPLACED } from '../requests/uncommitted.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { decodeError } from '../requests/wire-error.ts';
-import type { Work } from '../writes/write-attempts.ts';
-import type { ShardLease } from './lease-gate.ts';
-import { redirectionOf } from './redirect.ts';
+import type { Work } from '../writes/write-interfaces.ts';
 import type {
   Addressed,
   OperationName,

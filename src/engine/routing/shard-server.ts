@@ -20,11 +20,11 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
+import type { LeaseGate } from '../consistency/lease-gate.ts';
 import type { Engine } from '../engine.ts';
 import { overloaded } from '../requests/overload.ts';
+import { redirectionOf } from '../requests/redirect.ts';
 import { encodeError } from '../requests/wire-error.ts';
-import type { LeaseGate } from './lease-gate.ts';
-import { redirectionOf } from './redirect.ts';
 import { type ShardCall, type ShardOperations, type ShardOutcome, shardOperations } from './shard-calls.ts';
 
 export interface ShardServerOptions {

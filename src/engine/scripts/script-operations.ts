@@ -36,7 +36,6 @@ import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { findScript } from '../catalog/script-resources.ts';
 import { headOf } from '../consistency/request-gate.ts';
-import type { ScriptExecution, ScriptResult } from '../engine.ts';
 import { requireVisible } from '../items/item-decision.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
 import { isByRid } from '../items/item-rid.ts';
@@ -50,6 +49,8 @@ import type {
   Preconditions,
   RequestContext,
   ResultHead,
+  ScriptExecution,
+  ScriptResult,
   TriggerNames,
 } from '../messages.ts';
 import { ITEM_QUOTA, itemUsage } from '../requests/item-quota.ts';

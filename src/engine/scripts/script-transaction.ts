@@ -23,7 +23,6 @@ import type { QuerySource } from '../../scan/index.ts';
 import { type HostRequest, type HostResult, outOfTime, ThreadWaits } from '../../script/index.ts';
 import type { ExecuteOptions } from '../../sql/index.ts';
 import { beginEnvironment, compileQuery, executePage } from '../../sql/index.ts';
-import { pricePage } from '../feeds/page-price.ts';
 import {
   decideCreate,
   decideDelete,
@@ -33,6 +32,7 @@ import {
   type ItemDecision,
   requireVisible,
 } from '../items/item-decision.ts';
+import { pricePage } from '../items/page-price.ts';
 import { PatchDecision } from '../items/patch-decision.ts';
 import { type FirstReply, recordOf } from '../items/repeated-requests.ts';
 import { writeCharge } from '../items/write-charge.ts';

@@ -14,12 +14,12 @@ import type { Origin } from '../../causality/index.ts';
 import { type Participant, type PartitionReader, preparerOf, type Vote } from '../../partition/index.ts';
 import type { Cancel } from '../../runtime/index.ts';
 import type { EngineOptions } from '../engine-options.ts';
+import type { VoteAnswer, VoteQuestion } from '../links/votes.ts';
 import type { FinishRequest } from '../transaction-operations.ts';
 import { decisionOf } from './cross-shard-commit.ts';
 import type { OpenTransactions } from './open-transactions.ts';
 import { partitionsOfPart, shardsOfPart } from './part-places.ts';
 import type { PreparedTransaction, PreparedTransactions } from './prepared-transactions.ts';
-import type { VoteAnswer, VoteQuestion } from './votes.ts';
 
 /** How long a shard waits for the coordinator. */
 const COORDINATOR_MS = 1_000;

@@ -13,9 +13,9 @@ import {
   type PrepareRecord,
 } from '../../partition/index.ts';
 import { pointRange } from '../../resource/index.ts';
+import { ModelTransaction } from '../attempts/model-transaction.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change } from '../model-operations.ts';
-import { ModelTransaction } from '../models/model-transaction.ts';
 import { WRITE_WORK } from '../writes/draft.ts';
 import type { PreparedScope, PreparedWrite, PreparedWrites } from './prepared-writes.ts';
 

@@ -12,20 +12,25 @@ import { finish, type Steps } from '../../base/index.ts';
 import type { HybridTime } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { JointCommit, type PartitionWriter, unfinishedIn } from '../../partition/index.ts';
+import { ModelTransaction } from '../attempts/model-transaction.ts';
+import {
+  checkWork,
+  findEarlier,
+  type ModelWritesOptions,
+  requireUnfenced,
+} from '../attempts/model-writes.ts';
+import type { Claimant } from '../attempts/reservations.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
-import { ModelTransaction } from '../models/model-transaction.ts';
-import { checkWork, findEarlier, type ModelWritesOptions, requireUnfenced } from '../models/model-writes.ts';
-import type { Claimant } from '../models/reservations.ts';
 import { LOOKUP_CHARGE, totalCharge } from '../requests/charge.ts';
 import { overloaded } from '../requests/overload.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { isUncommitted } from '../requests/uncommitted.ts';
 import type { JointResult, JointScope, LogicalPartition } from '../transaction-operations.ts';
 import { StepRun } from '../writes/step-run.ts';
-import type { Work } from '../writes/write-attempts.ts';
+import type { Work } from '../writes/write-interfaces.ts';
 import type { PreparedTransactions } from './prepared-transactions.ts';
 
 const RETRY_AFTER_MS = 2;

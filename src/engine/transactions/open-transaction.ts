@@ -21,10 +21,10 @@ import {
   type Transaction,
   type TransactionOverlay,
 } from '../../partition/index.ts';
+import { ModelTransaction } from '../attempts/model-transaction.ts';
+import type { Claimant } from '../attempts/reservations.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Change, ItemTransaction, ModifyTarget } from '../model-operations.ts';
-import { ModelTransaction } from '../models/model-transaction.ts';
-import type { Claimant } from '../models/reservations.ts';
 import type { LogicalPartition } from '../transaction-operations.ts';
 import type { PreparedWrite } from './prepared-writes.ts';
 import { StagedItems } from './staged-items.ts';

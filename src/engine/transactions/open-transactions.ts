@@ -7,7 +7,7 @@
 import type { Directory } from '../../account/index.ts';
 import type { ItemKey, PartitionHost, PartitionReader, RequiredPart } from '../../partition/index.ts';
 import type { Cancel, Runtime } from '../../runtime/index.ts';
-import type { Claimant, Reservations } from '../models/reservations.ts';
+import type { Claimant, Reservations } from '../attempts/reservations.ts';
 import type { BeginRequest } from '../transaction-operations.ts';
 import { HeldReplies } from './held-replies.ts';
 import { OpenTransaction, transactionLost, writeConflict } from './open-transaction.ts';

@@ -19,10 +19,10 @@ import {
   type RetryKey,
   unfinishedIn,
 } from '../../partition/index.ts';
+import type { Reservations } from '../attempts/reservations.ts';
 import type { Containers } from '../catalog/containers.ts';
 import { servingPartition } from '../catalog/region-partitions.ts';
 import type { EngineOptions } from '../engine-options.ts';
-import type { Reservations } from '../models/reservations.ts';
 import { overloaded } from '../requests/overload.ts';
 import { type Finished, finishParts, type OpenPart } from './finish-parts.ts';
 import { decodePreparedWrites, type PreparedWrites } from './prepared-writes.ts';

@@ -1,8 +1,9 @@
 /** The core of `WriteAttempts`: a shard runs work or replays a draft, on one logical partition or several. */
+
+import { transact } from '../attempts/model-writes.ts';
 import type { Item } from '../model-operations.ts';
-import { transact } from '../models/model-writes.ts';
 import { replaySteps } from '../writes/draft.ts';
-import type { WriteAttempts } from '../writes/write-attempts.ts';
+import type { WriteAttempts } from '../writes/write-interfaces.ts';
 import { type JointOptions, transactMany } from './joint-writes.ts';
 
 export function shardAttempts(options: JointOptions): WriteAttempts {

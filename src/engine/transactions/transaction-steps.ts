@@ -13,8 +13,10 @@ import { demandWriteRole, type PartitionRecord } from '../../account/index.ts';
 import { finishInTurns, mapSteps } from '../../base/index.ts';
 import { epkOf, itemKey, type PartitionHost, type PartitionReader } from '../../partition/index.ts';
 import type { PartitionKey } from '../../resource/index.ts';
+import type { Claimant } from '../attempts/reservations.ts';
 import {
   type ContainerHandle,
+  EVERYTHING,
   effectiveKeyOf,
   partitionFor,
   partitionsOverlapping,
@@ -22,9 +24,7 @@ import {
 import { isGone, servingPartition, throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
-import { EVERYTHING } from '../feeds/feed-token.ts';
 import type { ResultHead } from '../messages.ts';
-import type { Claimant } from '../models/reservations.ts';
 import { ResultError } from '../requests/result-error.ts';
 import type {
   BeginRequest,
@@ -35,7 +35,7 @@ import type {
   TransactionOperations,
 } from '../transaction-operations.ts';
 import { WRITE_WORK } from '../writes/draft.ts';
-import type { Work } from '../writes/write-attempts.ts';
+import type { Work } from '../writes/write-interfaces.ts';
 import { type JointEnding, transactMany } from './joint-writes.ts';
 import { type OpenTransaction, type Place, transactionLost, writeConflict } from './open-transaction.ts';
 import { partitionsOfPart } from './part-places.ts';

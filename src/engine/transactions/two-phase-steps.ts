@@ -9,12 +9,12 @@
 import { assert, forEachSteps, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionWriter, Preparation, Vote } from '../../partition/index.ts';
+import type { ModelWritesOptions } from '../attempts/model-writes.ts';
 import { effectiveKeyOf, partitionFor } from '../catalog/container-handle.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { EngineOptions } from '../engine-options.ts';
 import type { ResultHead } from '../messages.ts';
-import type { ModelWritesOptions } from '../models/model-writes.ts';
 import type {
   FinishRequest,
   JointResult,

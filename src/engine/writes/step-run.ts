@@ -21,7 +21,7 @@ import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { Item } from '../model-operations.ts';
 import { isUncommitted, MISPLACED, OVERTAKEN } from '../requests/uncommitted.ts';
 import { joinId, readKey } from './draft.ts';
-import type { Work } from './write-attempts.ts';
+import type { Work } from './write-interfaces.ts';
 import type { YieldingWrites } from './yielding-writes.ts';
 
 /** Writers of an item of this size wait for each other at once, so that none works in vain. */

@@ -9,7 +9,7 @@ const path = { database: 'd', container: 'c' };
 const runtime = createNodeRuntime();
 const options = { runtime, operationTimeoutMs: 60_000 };
 
-/** A shard in another process with one counter in each logical partition, and a caller that increments them. */
+/** A remote shard with one counter in each logical partition, and a caller that increments them. */
 function open() {
   const counters = new Map(['a', 'b', 'c'].map((key) => [key, 0]));
   const itemOf = (n) => ({ body: Buffer.from(String(n)), etag: `"${n}"`, time: 1 });

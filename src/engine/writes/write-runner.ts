@@ -8,14 +8,13 @@
 import { isSteps, LARGE_TEXT_BYTES, type Steps, WorkBudget } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import type { ModelWrites } from '../items-interface.ts';
 import type { ItemResult } from '../messages.ts';
 import type { Body, Change, Item, ItemTransaction, Retried, Valued } from '../model-operations.ts';
 import { isUncommitted, OVERTAKEN } from '../requests/uncommitted.ts';
 import type { JointBody, JointResult } from '../transaction-operations.ts';
 import { type Contender, Contention } from './contention.ts';
 import { Draft, isRefused, REFUSED, verdictOf, type WriteScope } from './draft.ts';
-import type { WriteAttempts } from './write-attempts.ts';
+import type { ModelWrites, WriteAttempts } from './write-interfaces.ts';
 
 export interface WriteRunnerOptions {
   readonly runtime: Runtime;

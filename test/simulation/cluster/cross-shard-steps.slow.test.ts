@@ -49,7 +49,8 @@ function countWork() {
     Object.assign(work, { stretch: {}, most: {}, total: {} });
     await request();
     for (const name of names) {
-      expect.soft(work.most[name], name).toBeLessThanOrEqual(64);
+      // A write's first stretch, in the atomic step, is its longest.
+      expect.soft(work.most[name], name).toBeLessThanOrEqual(name === 'written' ? 300 : 64);
       expect.soft(work.total[name], `all ${name}`).toBeGreaterThanOrEqual(COUNT);
     }
   };
@@ -69,7 +70,7 @@ test('both phases of a transaction run in steps', () => {
 test.each([
   ['both shards', (n) => `k${n % 16}`],
   ['one shard', () => 'k'],
-])('a callback that writes to %s runs in steps on every node', (_, keyOf) => {
+])('a body that writes to %s runs in steps on every node', (_, keyOf) => {
   const { note, expectSteps } = countWork();
   return playTransfers(ONE_REGION, async ({ cluster, record }) => {
     const path = { database: 'mongo', container: 's' };

@@ -24,7 +24,7 @@ interface Outcome {
 /** The outcomes of a step's expressions, in the order of their calls. */
 type Journal = Outcome[];
 
-/** Aborts a step. Call `advance` until it returns true, and repeat the step with the same input and journal. */
+/** Aborts a step. Once `advance` has returned true, repeat the step with the same input and journal. */
 export class Deferred extends Error {
   /** Evaluates the expression for about `workMax`. */
   readonly advance: (workMax: number) => boolean;

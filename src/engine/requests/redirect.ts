@@ -1,6 +1,6 @@
 /** The error by which a shard redirects the router to the shard that holds a partition. */
 import { DatabaseError } from '../../errors/index.ts';
-import type { WireError } from '../requests/wire-error.ts';
+import type { WireError } from './wire-error.ts';
 
 const MESSAGE = 'The partition belongs to another shard.';
 

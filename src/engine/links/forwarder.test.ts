@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { DatabaseError } from '../../errors/index.ts';
 import { createLocalNetwork, createNodeRuntime } from '../../runtime/index.ts';
+import { serveForwarding } from '../forwarding/forwarding-listener.ts';
 import type { Items } from '../items-interface.ts';
 import { createForwarder } from './forwarder.ts';
-import { serveForwarding } from './forwarding-listener.ts';
 
 test('a 429 from another region keeps its retry time', async () => {
   const runtime = createNodeRuntime();

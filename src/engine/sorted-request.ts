@@ -7,8 +7,8 @@
  * index records such facts as *traits*, bits for each part. The request states the traits that its plan
  * assumed. If the index has more, the scan is refused and returns them, so that the API can plan again.
  */
-import type { KeyIntervals } from '../../index/index.ts';
-import type { KeyInterval } from '../../resource/index.ts';
+import type { KeyIntervals } from '../index/index.ts';
+import type { KeyInterval } from '../resource/index.ts';
 
 /** For each part of an index, the `TRAITS` that any of its items has there. */
 export type IndexTraits = readonly number[];

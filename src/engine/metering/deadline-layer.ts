@@ -5,12 +5,13 @@
  * One client request must be counted once. So the steps of a transaction or of a retry bypass the runner, and
  * a read on behalf of another shard only pays this shard's budgets.
  */
-import type { Conflicts } from '../conflicts/conflict-feed.ts';
-import type { Items, ModelWrites, OtherShards } from '../items-interface.ts';
+import type { Conflicts } from '../engine.ts';
+import type { Items, OtherShards } from '../items-interface.ts';
 import type { PartitionScope } from '../model-operations.ts';
 import { defineItems, OPERATIONS, operationOf } from '../operations.ts';
-import { rowsCharge } from './charge.ts';
-import { throughIndexing } from './indexing-backlog.ts';
+import { rowsCharge } from '../requests/charge.ts';
+import { throughIndexing } from '../requests/indexing-backlog.ts';
+import type { ModelWrites } from '../writes/write-interfaces.ts';
 import type { OperationRunner } from './operation-runner.ts';
 
 /** Admits, times and counts every operation of `inner`. */

@@ -5,8 +5,8 @@ import { type ContainerRecord, dueReport, type ListedRange, rangesOf } from '../
 import { parseSessionTokens, withoutLanes } from '../../causality/index.ts';
 import { intersectRanges } from '../feeds/feed-token.ts';
 import type { ChangeRequest, QueryRequest } from '../messages.ts';
+import type { ResultError } from '../requests/result-error.ts';
 import { MergedRanges } from './merged-ranges.ts';
-import type { ResultError } from './result-error.ts';
 
 const PATH = { database: 'd', container: 'c' };
 const ITEMS = 60;

@@ -14,11 +14,10 @@
  * a filter that no index answers sends all its candidates.
  */
 
-import type { EpkRange } from '../../resource/index.ts';
-import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../../scan/index.ts';
-import type { PartialGroups, QuerySpec } from '../../sql/index.ts';
-import type { CellView } from '../feeds/live-cell-source.ts';
-import type { ContainerPath, FeedResult, RequestContext } from '../messages.ts';
+import type { EpkRange } from '../resource/index.ts';
+import type { IndexScope, ItemNumber, NearestRequest, QuerySource } from '../scan/index.ts';
+import type { PartialGroups, QuerySpec } from '../sql/index.ts';
+import type { ContainerPath, FeedResult, RequestContext } from './messages.ts';
 
 type ScanMethod = 'scanIndex' | 'scanIndexNumbers' | 'scanValues' | 'scanNumbers';
 
@@ -102,4 +101,11 @@ export interface OpenedSnapshot {
 /** Has no rows, but extends `FeedResult` so that forwarding and the consistency layer treat it as a page. */
 export interface SnapshotResult extends FeedResult {
   readonly value: unknown;
+}
+
+/** How a query reads a table. */
+export interface CellView {
+  readonly nowSeconds: number;
+  /** Whether the query sorts by one term. It then walks an index, even one that holds expired values. */
+  readonly isSortedByColumn: boolean;
 }

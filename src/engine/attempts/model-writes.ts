@@ -14,7 +14,7 @@ import { LOOKUP_CHARGE, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { isUncommitted } from '../requests/uncommitted.ts';
 import { StepRun } from '../writes/step-run.ts';
-import type { Work } from '../writes/write-attempts.ts';
+import type { Work } from '../writes/write-interfaces.ts';
 import type { AttemptFences } from './attempt-fences.ts';
 import { ModelTransaction } from './model-transaction.ts';
 

@@ -34,8 +34,8 @@ import { hasOneWriter } from '../change-feed/lsn-etag.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import { generationOf, originsOf, sessionDemand, sessionTokenOf } from '../consistency/request-gate.ts';
 import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
+import { ResultError } from '../requests/result-error.ts';
 import { imitatesAzure, type StrictContext } from '../strict-refusals.ts';
-import { ResultError } from './result-error.ts';
 
 export interface MergedRangesOptions {
   readonly directory: Pick<Directory, 'state' | 'findContainer'>;

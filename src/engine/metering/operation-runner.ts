@@ -15,7 +15,12 @@ import type {
   ResultHead,
 } from '../messages.ts';
 import { isReadOperation } from '../operations.ts';
-import { isRedirect } from '../routing/redirect.ts';
+import { refusalCharge } from '../requests/charge.ts';
+import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from '../requests/deadlines.ts';
+import { isIndexingBacklog } from '../requests/indexing-backlog.ts';
+import { isRedirect } from '../requests/redirect.ts';
+import { ResultError } from '../requests/result-error.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
 import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import {
   type ChargedResult,
@@ -26,13 +31,8 @@ import {
   type Ticket,
 } from '../throughput/governor.ts';
 import type { PartitionLoads } from '../throughput/partition-loads.ts';
-import { refusalCharge } from './charge.ts';
-import { type Deadlines, readTooLate, tooLate, tooLateToBegin } from './deadlines.ts';
-import { isIndexingBacklog } from './indexing-backlog.ts';
 import type { MergedRanges } from './merged-ranges.ts';
 import type { Meter, OperationMeter } from './meter.ts';
-import { ResultError } from './result-error.ts';
-import { isUncommitted } from './uncommitted.ts';
 
 export interface OperationRunnerOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;

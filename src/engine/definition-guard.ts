@@ -1,7 +1,7 @@
 /** Enforces an account's `disableKeyBasedMetadataWriteAccess`. */
-import { securityOf } from '../../account/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
-import type { Engine } from '../engine.ts';
+import { securityOf } from '../account/index.ts';
+import { DatabaseError } from '../errors/index.ts';
+import type { Engine } from './engine.ts';
 
 const REFUSAL =
   'The account has disableKeyBasedMetadataWriteAccess, so clients cannot change databases, containers, ' +

@@ -32,7 +32,7 @@ import type {
   OpenRequest,
   SnapshotRead,
   SnapshotResult,
-} from './snapshot-protocol.ts';
+} from '../snapshot-protocol.ts';
 
 export class RemoteSource implements QuerySource {
   readonly indexer: QuerySource['indexer'];

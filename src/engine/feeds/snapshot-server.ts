@@ -14,15 +14,12 @@ import { type ContainerHandle, partitionFor } from '../catalog/container-handle.
 import type { Containers } from '../catalog/containers.ts';
 import { rangeGone } from '../catalog/region-partitions.ts';
 import { headOf, sessionDemand } from '../consistency/request-gate.ts';
-import { openLiveCells } from '../feeds/live-cell-source.ts';
-import { groupPartition } from '../feeds/partition-groups.ts';
-import type { Forwarder } from '../forwarding/forwarder.ts';
 import type { ItemOperations } from '../items/item-operations.ts';
+import type { Forwarder } from '../links/forwarder.ts';
 import type { FeedResult } from '../messages.ts';
 import { indexingLimit } from '../requests/indexing-backlog.ts';
 import { beginPace, type Pace } from '../requests/pace.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
-import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type {
   GroupingOutcome,
   OpenedSnapshot,
@@ -31,7 +28,10 @@ import type {
   SnapshotRead,
   SnapshotRequest,
   SnapshotResult,
-} from './snapshot-protocol.ts';
+} from '../snapshot-protocol.ts';
+import type { OpenTransactions } from '../transactions/open-transactions.ts';
+import { openLiveCells } from './live-cell-source.ts';
+import { groupPartition } from './partition-groups.ts';
 
 export interface SnapshotServerOptions {
   readonly runtime: Runtime;
