@@ -9,6 +9,7 @@ import {
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep } from '../../runtime/index.ts';
 import { numbersOf } from '../catalog/region-partitions.ts';
+import { isUncommitted } from '../requests/uncommitted.ts';
 import type { Outages } from './outages.ts';
 
 /** A request waits for a handover, or repeats a transaction, during this share of its timeout. */
@@ -67,7 +68,7 @@ export function otherHome(container: string, home: string, region: string): Data
 export function isRefusal(error: unknown, { kind }: Pick<Decider, 'kind'>): error is DatabaseError {
   if (!(error instanceof DatabaseError)) return false;
   // A region of cluster version 3 refuses a serial request with `RetryWith`.
-  if (error.code === 'RetryWith') return kind === 'serial';
+  if (error.code === 'RetryWith') return kind === 'serial' && !isUncommitted(error);
   return ['HomeMoved', 'WriteForbidden', 'RegionGone', 'RegionDown'].includes(error.code);
 }
 
