@@ -12,7 +12,7 @@ export const GATE_FILES = {
     'src/cluster/',
     'src/deployment/',
     'src/engine/items/',
-    'src/engine/requests/',
+    'src/engine/metering/',
     'src/log/objects/',
     'src/log/spare-segments.',
     'src/partition/flush/flusher.',

@@ -90,7 +90,7 @@ export { placeOf } from './replay/history-edits.ts';
 export { idlePartOf, keptEtagOf, mayKeepVersion } from './replay/idle.ts';
 export { type PlannedWrite, planOverwrite, planUpdate } from './replay/plan.ts';
 export { isRace } from './replay/record.ts';
-export { compareAhead, hashAhead } from './replay/value-changes.ts';
+export { type ComputedAhead, compareAhead, hashAhead } from './replay/value-changes.ts';
 export {
   type Attempt,
   isElsewhere,

@@ -40,7 +40,6 @@ export {
   type DiscardCause,
   editsBetween,
   etagOf,
-  hashAhead,
   registerOf,
   type StoredPut,
 } from '../merge/index.ts';

@@ -31,7 +31,7 @@ import {
   type Step,
   type UpdateHistory,
 } from './history.ts';
-import { changedPathsOf, hashesAtPaths } from './value-changes.ts';
+import { type ComputedAhead, changedPathsOf, hashesAtPaths } from './value-changes.ts';
 
 /**
  * Until a history reaches one of these sizes, every update is a step of its own and is ordered exactly by its
@@ -58,6 +58,7 @@ export interface PlannedWrite {
   readonly isStable: IsStable;
   /** See `Acquisition`. All updates of a run have the same. */
   readonly searchedKey?: string | undefined;
+  readonly ahead?: ComputedAhead | undefined;
 }
 
 export function planUpdate(
@@ -74,7 +75,8 @@ export function planUpdate(
   const turn = Math.max(time, (state.history?.lastTurn ?? 0) + 1, (visiblePut(state)?.time ?? 0) + 1);
   const role = given ?? roleOf(write, program, isLong);
   const isContinuation = role.kind === 'run' && role.first !== write.dot.n;
-  const foundHashes = shown === undefined || isContinuation ? [] : hashesAtPaths(shown.body, program);
+  const foundHashes =
+    shown === undefined || isContinuation ? [] : hashesAtPaths(shown.body, program, write.ahead);
   return { program, turn, foundHashes, assigned, role };
 }
 
@@ -154,7 +156,7 @@ export function planOverwrite(
     }));
   const included = includedUpdates(history, write.isStable);
   if (shown === undefined) return { changes: undefined, runs, included, isCompaction };
-  const own = isCompaction ? [] : changedPathsOf(shown.body, body);
+  const own = isCompaction ? [] : changedPathsOf(shown.body, body, write.ahead);
   const byPath = new Map<string, PathChange>();
   for (const change of [
     ...inheritedChanges(history, write.isStable),

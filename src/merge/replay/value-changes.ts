@@ -31,18 +31,20 @@ export function changedPaths(
   });
 }
 
-/** Results that were computed ahead, each with the body that the write was to replace. */
-const knownChanges = new WeakMap<Uint8Array, { readonly old: Uint8Array; readonly paths: string[][] }>();
-const knownHashes = new WeakMap<object, { readonly old: Uint8Array; readonly hashes: number[] }>();
+/** A result that was computed before its write is planned. It counts only for the same two inputs. */
+export type ComputedAhead = { readonly old: Uint8Array } & (
+  | { readonly body: Uint8Array; readonly paths: string[][] }
+  | { readonly instructions: UpdateProgram['instructions']; readonly hashes: number[] }
+);
 
-export function changedPathsOf(old: Uint8Array, body: Uint8Array): string[][] {
-  const known = knownChanges.get(body);
-  knownChanges.delete(body);
-  return known && isSameBody(known.old, old) ? known.paths : changedPaths(parseItem(old), parseItem(body));
+export function changedPathsOf(old: Uint8Array, body: Uint8Array, ahead?: ComputedAhead): string[][] {
+  const isKnown =
+    ahead !== undefined && 'paths' in ahead && ahead.body === body && isSameBody(ahead.old, old);
+  return isKnown ? ahead.paths : changedPaths(parseItem(old), parseItem(body));
 }
 
-/** Does the work of the next `changedPathsOf`. */
-export function* compareAhead(old: Uint8Array, body: Uint8Array): Steps<void> {
+/** Does the work of `changedPathsOf`. */
+export function* compareAhead(old: Uint8Array, body: Uint8Array): Steps<ComputedAhead> {
   const paths: string[][] = [];
   function* compare(before: JsonObject, after: JsonObject, path: readonly string[]): Steps<void> {
     for (const name of namesIn(before, after, path)) {
@@ -53,15 +55,19 @@ export function* compareAhead(old: Uint8Array, body: Uint8Array): Steps<void> {
     }
   }
   yield* compare(yield* parseSteps(asBuffer(old)), yield* parseSteps(asBuffer(body)), []);
-  knownChanges.set(body, { old, paths });
+  return { old, body, paths };
 }
 
 /** For more instructions, parsing the whole item costs less than a pass over it for each path. */
 const SEPARATE_READS_MAX = 8;
 
-export function hashesAtPaths(body: Uint8Array, { instructions }: UpdateProgram): number[] {
-  const known = knownHashes.get(instructions);
-  if (known && knownHashes.delete(instructions) && isSameBody(known.old, body)) return known.hashes;
+export function hashesAtPaths(
+  body: Uint8Array,
+  { instructions }: UpdateProgram,
+  ahead?: ComputedAhead,
+): number[] {
+  if (ahead && 'hashes' in ahead && ahead.instructions === instructions && isSameBody(ahead.old, body))
+    return ahead.hashes;
   const item = instructions.length > SEPARATE_READS_MAX ? parseItem(body) : undefined;
   const hashes: number[] = [];
   let last: readonly string[] = [];
@@ -76,8 +82,8 @@ export function hashesAtPaths(body: Uint8Array, { instructions }: UpdateProgram)
   return hashes;
 }
 
-/** Does the work of the next `hashesAtPaths`. */
-export function* hashAhead(old: Uint8Array, { instructions }: UpdateProgram): Steps<void> {
+/** Does the work of `hashesAtPaths`. */
+export function* hashAhead(old: Uint8Array, { instructions }: UpdateProgram): Steps<ComputedAhead> {
   const wanted = new Set<string>();
   for (const { paths } of instructions) for (const [name = ''] of paths) wanted.add(name);
   const item = yield* parseSteps(asBuffer(old), { wanted });
@@ -91,7 +97,7 @@ export function* hashAhead(old: Uint8Array, { instructions }: UpdateProgram): St
       hashes.push(hash);
       yield;
     }
-  knownHashes.set(instructions, { old, hashes });
+  return { old, instructions, hashes };
 }
 
 function isSameBody(a: Uint8Array, b: Uint8Array): boolean {

@@ -1,6 +1,6 @@
 /** What a transaction keeps of each item, and hands over when it commits; see transaction.ts. */
 import type { Dot } from '../../causality/index.ts';
-import type { Incarnation, StoredPut } from '../../merge/index.ts';
+import type { ComputedAhead, Incarnation, StoredPut } from '../../merge/index.ts';
 import type { Instruction, PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -31,6 +31,7 @@ export interface ItemDraft {
   readonly statement?: StatementRecord | undefined;
   readonly guard?: Guard | undefined;
   readonly previousValues?: PutIntent['previousValues'];
+  readonly ahead?: ComputedAhead | undefined;
 }
 
 /** An item that the transaction has read or written. Most fields become those of its `ItemDraft`. */
@@ -50,6 +51,8 @@ export interface Touched {
   verdict: Verdict | undefined;
   statement: StatementRecord | undefined;
   guard: Guard | undefined;
+  /** Set by `planAhead` for a large item. */
+  ahead: ComputedAhead | undefined;
 }
 
 type JoinedUpdate = UpdateIntent & { readonly program: { readonly instructions: Instruction[] } };
@@ -94,6 +97,7 @@ export function untouched(before: HeldItem | undefined, initial: StoredPut | und
     verdict: undefined,
     statement: undefined,
     guard: undefined,
+    ahead: undefined,
   };
 }
 
@@ -102,9 +106,23 @@ export function hasDraft({ intent, endsOld, verdict }: Touched): boolean {
 }
 
 export function draftOf(key: ItemKey, touched: Touched): ItemDraft {
-  const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard } = touched;
+  const { before, endsOld, isExpiry, intent, shown, edits, update, verdict, statement, guard, ahead } =
+    touched;
   const [put, previousValues] = [intent && shown, intent?.previousValues];
-  return { key, before, endsOld, isExpiry, put, edits, update, verdict, statement, guard, previousValues };
+  return {
+    key,
+    before,
+    endsOld,
+    isExpiry,
+    put,
+    edits,
+    update,
+    verdict,
+    statement,
+    guard,
+    previousValues,
+    ahead,
+  };
 }
 
 /** The work of one pass over a typical draft. */

@@ -10,15 +10,16 @@ import type { ReplayRules } from './replay-rules.ts';
 const COMPARED_AT_ONCE_BYTES = LARGE_TEXT_BYTES / 4;
 
 /**
- * Computes in steps what the commit will need to know of the replaced items. The commit finds the results in
- * caches, and computes any that is missing or outdated.
+ * Computes in steps what the commit will need to know of the replaced items. The drafts carry the results,
+ * and the commit computes any that is missing or outdated.
  */
 export function* planAhead(
   items: ReadonlyMap<ItemKey, Touched>,
   { replay, unique }: { readonly replay: ReplayRules; readonly unique: UniqueIndex | undefined },
 ): Steps<void> {
   let bytes = 0;
-  for (const [key, { before, initial, intent, shown, update }] of items) {
+  for (const [key, touched] of items) {
+    const { before, initial, intent, shown, update } = touched;
     if (initial === undefined || intent === undefined || shown === undefined) continue;
     bytes += Math.max(initial.body.length, shown.body.length);
     if (bytes < COMPARED_AT_ONCE_BYTES) continue;
@@ -26,8 +27,8 @@ export function* planAhead(
     unique?.valuesOf(key, initial.body);
     const history = before?.state.history;
     if (update !== undefined && (history !== undefined || replay.isOn()))
-      yield* hashAhead(initial.body, update.program);
-    else if (history?.steps.length) yield* compareAhead(initial.body, shown.body);
+      touched.ahead = yield* hashAhead(initial.body, update.program);
+    else if (history?.steps.length) touched.ahead = yield* compareAhead(initial.body, shown.body);
     yield* hashChunksAhead(shown.body);
   }
 }

@@ -68,7 +68,7 @@ interface Items {
 }
 
 /** A put that has been decided. */
-interface Decided extends Pick<PutIntent, 'edits' | 'update' | 'guard'> {
+interface Decided extends Pick<PutIntent, 'edits' | 'update' | 'guard'>, Pick<PlannedWrite, 'ahead'> {
   readonly fields: PutMarks & Pick<PutIntent, 'priority' | 'ttl'>;
   readonly content: Pick<Put, 'incarnation' | 'body'>;
   /** The item's current state, which the put supersedes. */
@@ -77,7 +77,7 @@ interface Decided extends Pick<PutIntent, 'edits' | 'update' | 'guard'> {
 
 function putOperation(
   head: EntryStamp,
-  { fields, content, covered, edits, update, guard }: Decided,
+  { fields, content, covered, edits, update, guard, ahead }: Decided,
   replay: ReplayRules,
 ): Put {
   const { priority, ttl } = fields;
@@ -109,6 +109,7 @@ function putOperation(
     shown,
     isStable: replay.isStable,
     searchedKey: fields.acquisition?.race?.searchedKey,
+    ahead,
   };
   if (isReplayed && update !== undefined && update.isCompaction !== true) {
     const assigned = isWhole || shown === undefined ? WHOLE_ITEM : assignedPaths(edits);
@@ -247,7 +248,11 @@ function draftedOperations(
     const acquisition = items.unique && acquisitionIn(head, { draft, put, covered: present }, items, replay);
     const fields = acquisition === undefined ? put : Object.assign({}, put, { acquisition });
     operations.push(
-      putOperation(head, { fields, content: put, covered: present, edits, update, guard }, replay),
+      putOperation(
+        head,
+        { fields, content: put, covered: present, edits, update, guard, ahead: draft.ahead },
+        replay,
+      ),
     );
   }
   // The write of a merge procedure, which has a verdict, is no client's decision.
