@@ -46,6 +46,7 @@ export interface LocalRegionOptions
   readonly keys: AccountKeys;
   readonly apiAddressOf?: ApiAddressOf;
   readonly isRegionDown?: (region: string) => boolean;
+  readonly isRegionLapsed?: (region: string) => boolean;
   /** See `ApiContext.peerLagsMs`. A region with one shard needs none. */
   readonly peerLagsMs?: () => Promise<Record<string, number>[]>;
   readonly apiNodes?: ApiNodes | undefined;

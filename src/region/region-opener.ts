@@ -202,6 +202,7 @@ export class RegionOpener {
       forwarder,
       apiAddressOf,
       isRegionDown: this.#options.isRegionDown,
+      isRegionLapsed: this.#options.isRegionLapsed,
       silencesMs: () => region.silences(),
       peerLagsMs: this.#options.peerLagsMs ?? (async () => [region.peerLagsMs()]),
       nodes: this.#options.apiNodes,

@@ -78,6 +78,8 @@ export interface ApiContext {
   readonly addresses: (client: { readonly host: string }) => readonly RegionAddress[];
   /** Whether a region is known to serve no client. A broken replication link does not count. */
   readonly isRegionDown?: ((region: string) => boolean) | undefined;
+  /** Whether all of a region's leaders report that they have lost their logs. It commits nothing then. */
+  readonly isRegionLapsed?: ((region: string) => boolean) | undefined;
   /** For each region that this shard does not replicate from now: for how long it has been silent. */
   readonly silencesMs?: (() => Readonly<Record<string, number>> | undefined) | undefined;
   /** For each shard that answers, by region: the age of the shard's oldest write that the region lacks. */

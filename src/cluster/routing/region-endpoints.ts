@@ -1,4 +1,4 @@
-import { type AccountState, findRegion, type RegionEndpoint } from '../../account/index.ts';
+import { type AccountState, findRegion, type RegionEndpoint, shardNumbers } from '../../account/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
 import type { Members } from '../members.ts';
 import type { NodeFaults } from '../node-faults.ts';
@@ -13,7 +13,7 @@ export function regionEndpoints(
   account: () => AccountState | undefined,
   configured: readonly RegionEndpoint[],
   faults: NodeFaults,
-): Required<Pick<SharedRegionOptions, 'endpoints' | 'apiAddressOf' | 'isRegionDown'>> {
+): Required<Pick<SharedRegionOptions, 'endpoints' | 'apiAddressOf' | 'isRegionDown' | 'isRegionLapsed'>> {
   const leaderlessSinceMs = new Map<string, number>();
   const memberOf = (name: string) =>
     [...members.live(), ...members.all()].find(({ region }) => region === name);
@@ -42,6 +42,13 @@ export function regionEndpoints(
       const sinceMs = hasNodes ? (leaderlessSinceMs.get(region) ?? nowMs) : Number.NEGATIVE_INFINITY;
       leaderlessSinceMs.set(region, sinceMs);
       return nowMs - sinceMs >= TAKEOVER_MS;
+    },
+    isRegionLapsed(region) {
+      const state = account();
+      if (state === undefined) return false;
+      const origin = findRegion(state, region)?.origin;
+      const led = shardNumbers(state).filter((shard) => members.leaderOf(origin, shard));
+      return led.length > 0 && led.every((shard) => members.leaseholderOf(origin, shard) === undefined);
     },
   };
 }

@@ -60,6 +60,7 @@ export interface RegionApisOptions
     | 'nodes'
     | 'forwarder'
     | 'isRegionDown'
+    | 'isRegionLapsed'
     | 'silencesMs'
     | 'peerLagsMs'
     | 'shard'
@@ -366,6 +367,7 @@ export class RegionApis {
       addresses,
       peerLagsMs: this.#options.peerLagsMs,
       isRegionDown: this.#options.isRegionDown,
+      isRegionLapsed: this.#options.isRegionLapsed,
       isReleasing: () => this.isReleasing,
       silencesMs: this.#options.silencesMs,
       keys: () => this.#currentKeys(),

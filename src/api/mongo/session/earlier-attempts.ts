@@ -29,7 +29,7 @@ export interface Search {
   readonly isPersistent: boolean;
   /** How long a region has to answer, if less than `WAIT_MS`. */
   readonly waitMs?: number;
-  /** Whether to stop waiting for a region whose replication has fallen silent. A slow one keeps its time. */
+  /** Whether to stop waiting for a region that is silent or has lost its logs. A slow one keeps its time. */
   readonly skipsSilent?: boolean;
 }
 
@@ -60,19 +60,25 @@ export async function endEarlierAttempts(
   return regions.filter((_, at) => answers[at]?.includes(false));
 }
 
-/** Undefined once the region is silent. The question stays on its way, to fence a region that wakes. */
+/**
+ * Undefined once the region is silent, or reports that it has been without its logs for a whole lease: it
+ * cannot answer then. The question stays on its way, to fence a region that wakes.
+ */
 function unlessSilent<Answer>(
   { services }: Operation,
   region: string,
   asking: Promise<Answer>,
 ): Promise<Answer | undefined> {
-  const { runtime, silencesMs } = services;
+  const { runtime, silencesMs, isRegionLapsed } = services;
+  const detourEndMs = runtime.monotonicMs() + DETOUR_MS;
+  const isSilent = () =>
+    runtime.monotonicMs() >= detourEndMs && (silencesMs?.()?.[region] ?? 0) >= SILENCE_MS;
   return new Promise((resolve, reject) => {
     const check = (): void => {
-      if ((silencesMs?.()?.[region] ?? 0) >= SILENCE_MS) resolve(undefined);
+      if (isRegionLapsed?.(region) || isSilent()) resolve(undefined);
       else cancel = runtime.after(POLL_MS, check);
     };
-    let cancel = runtime.after(DETOUR_MS, check);
+    let cancel = runtime.after(POLL_MS, check);
     void asking.then(resolve, reject).then(() => cancel());
   });
 }

@@ -224,8 +224,8 @@ describe('the commit of a transaction that the region does not hold', () => {
 });
 
 describe('with several write regions and a slow link', () => {
-  async function openSlow() {
-    const first = await open({ multipleWriteRegions: true });
+  async function openSlow(options) {
+    const first = await open({ multipleWriteRegions: true, ...options });
     await first.run({ create: 'c' });
     await deployment.regions.run(1_000);
     deployment.regions.network.setAllLinks({ delayMs: 400, jitterMs: 0, loss: 0, duplicate: 0, reorder: 0 });
@@ -283,6 +283,24 @@ describe('with several write regions and a slow link', () => {
     regions.heal();
     await regions.run(20_000);
     expect(await second.all()).toEqual([{ _id: 1, n: 2 }]);
+  });
+
+  test('a retry does not wait for a region that has lost its logs, and counts once', async () => {
+    let isLapsed = false;
+    const { run } = await openSlow({ context: { isRegionLapsed: (region) => isLapsed && region === 'A' } });
+    const { regions } = deployment;
+    const second = await connect('B');
+    const increment = { ...update({ q: { _id: 1 }, u: INC, upsert: true }), lsid: { id: 's' }, txnNumber: 2 };
+    regions.isolate('A');
+    await run(increment);
+    isLapsed = true;
+    const startMs = deployment.endpoint('B').nowMs();
+    await second.run(increment);
+    expect(deployment.endpoint('B').nowMs() - startMs).toBeLessThan(400);
+    isLapsed = false;
+    regions.heal();
+    await regions.run(20_000);
+    expect(await second.all()).toEqual([{ _id: 1, n: 1 }]);
   });
 
   test('first attempts ask no other region, except once for a session that has been elsewhere', async () => {
