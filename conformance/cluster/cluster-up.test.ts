@@ -97,6 +97,26 @@ test("the members of MongoDB's replica set are the regions' balancers, not singl
   expect(hosts).toEqual(up.regions.map(({ apis }) => new URL(apis.mongo).host));
 });
 
+describe("Cassandra's nodes are the regions' balancers", () => {
+  const cassandra = cassandraClients();
+  const portIn = ({ apis }) => Number(apis.cassandra.contactPoint.split(':')[1]);
+
+  test('at every node of a region', async () => {
+    const [first, second, third] = up.regions;
+    const settings = { ...second.apis.cassandra, username: `${second.apis.cassandra.username}+regions` };
+    for (const port of [portIn(second), ...[1, 2].map((n) => portOf(`North-Europe-${n} cassandra`))]) {
+      const client = cassandra({ ...settings, contactPoint: `127.0.0.1:${port}` });
+      const select = async (text) => (await client.execute(text)).rows.map((row) => row.values());
+      expect(await select('SELECT data_center, rpc_port FROM system.local')).toEqual([
+        [second.name, portIn(second)],
+      ]);
+      expect((await select('SELECT data_center, native_port FROM system.peers_v2')).sort()).toEqual(
+        [first, third].map((region) => [region.name, portIn(region)]).sort(),
+      );
+    }
+  });
+});
+
 const NUMBERS = [...Array(12).keys()];
 /** More than one range can have, so the container lies in both shards. */
 const SPREAD = { partitionKey: '/id', throughput: 12_000 };

@@ -37,6 +37,7 @@ import { LoggedValue } from './logs/logged-value.ts';
 import { Loop } from './loop.ts';
 import { Members } from './members.ts';
 import type { Member } from './membership/member.ts';
+import { announcedPorts } from './membership/own-record.ts';
 import { PeerWatch } from './membership/peer-watch.ts';
 import { NodeFaults } from './node-faults.ts';
 import { nodeHandlers } from './node-handlers.ts';
@@ -304,6 +305,7 @@ export class AccountNode {
       peers: this.peers,
       region,
       apiPorts: this.#options.apiPorts,
+      announcedPorts: announcedPorts(this.#options),
       unserved: this.unserved,
       detour: this.#detour,
       calls: this.#calls,

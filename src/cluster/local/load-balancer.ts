@@ -6,12 +6,12 @@
  * failover priority that has a ready node, and the global endpoint follows by a `GlobalRoute`.
  *
  * As with deploy/haproxy.cfg, a node that stops answering loses its connections, and other regions answer the
- * NoSQL clients of one that is down.
+ * NoSQL clients of one that is down. Unlike there, the global endpoint returns to the first region.
  */
 import { spellingAmong } from '../../account/index.ts';
 import { isForwarded } from '../../api/protocol/index.ts';
 import { MANAGEMENT_OFFSET, WELL_KNOWN_KEY } from '../../config/index.ts';
-import { BODY_LIMITS, GlobalRoute, provesSignIn } from '../../deployment/index.ts';
+import { type ApiPorts, BODY_LIMITS, GlobalRoute, provesSignIn } from '../../deployment/index.ts';
 import {
   type CertificateWithKey,
   type HttpHandler,
@@ -59,6 +59,7 @@ export class LoadBalancer {
   readonly #global: TcpProxy[] = [];
   /** Every proxy, with the port of a node to which it leads. */
   readonly #targets = new Map<TcpProxy, keyof LocalNode['ports']>();
+  readonly #apiPorts = new Map<string, ApiPorts>();
   /** One loop for each node, so that a silent one delays no other's check. */
   readonly #healthChecks = new Map<LocalNode, Loop>();
   readonly #route: GlobalRoute;
@@ -110,6 +111,11 @@ export class LoadBalancer {
     for (const [index, name] of names.entries())
       regions.push({ name, ...(await this.#openEndpoint(1 + index, name, () => this.#nodes.pick(name))) });
     return { ...global, regions };
+  }
+
+  /** The ports of a region's endpoint, after `open`. */
+  apiPortsOf(region: string): ApiPorts {
+    return this.#apiPorts.get(region) ?? {};
   }
 
   /** Returns the listener's URL. `describe` gives the body of `GET /cluster`. */
@@ -235,6 +241,7 @@ export class LoadBalancer {
       const usual = port === 0 ? kept() : listen(api, port + REGION_PORT_STEP * offset).catch(kept);
       ports[api] = await usual.catch(() => listen(api, 0));
     }
+    if (offset > 0) this.#apiPorts.set(region, ports);
     const key = this.#workspace.options.flags.start.key === WELL_KNOWN_KEY ? WELL_KNOWN_KEY : undefined;
     return {
       endpoint,

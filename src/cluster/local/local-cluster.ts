@@ -119,11 +119,11 @@ export class LocalCluster {
     const { values, start } = this.workspace.options.flags;
     const { requireSignIn } = values;
     const folder = this.#folder;
-    // A MongoDB driver sends every `getMore` to the member that `hello` has named, which must outlive a node.
-    const endpoints = regions.map(({ name, endpoint, apis: { mongo } }) => ({
+    // Drivers connect to the addresses that a node announces, and those must outlive the node.
+    const endpoints = regions.map(({ name, endpoint }) => ({
       name,
       endpoint,
-      ...(mongo !== undefined && { apiPorts: { mongo: Number(new URL(mongo).port) } }),
+      apiPorts: this.#balancer.apiPortsOf(name),
     }));
     if ((await this.workspace.disk.list(folder)).includes(`${ADMIN}.json`)) {
       await renewCredentials(folder, endpoints, {

@@ -30,6 +30,7 @@ import {
   type Network,
   NoResponseError,
   type Runtime,
+  relayed,
   sleep,
   UnsendableError,
   waitUntil,
@@ -50,6 +51,8 @@ export interface ClientRouterOptions {
   readonly peers: Peers;
   readonly region: string;
   readonly apiPorts: ApiPorts;
+  /** The ports that the APIs announce for the region: see `Member.apiPorts`. */
+  readonly announcedPorts: ApiPorts;
   readonly unserved: UnservedRequests;
   readonly detour: Detour;
   readonly calls: PendingCalls;
@@ -144,8 +147,8 @@ export class ClientRouter {
     const { runtime, unserved } = this.#options;
     const accept: ApiTarget['accept'] = (api, client) => {
       const { to } = target;
-      if (to !== undefined)
-        return typeof to === 'string' ? this.#tunnel(to, api, client) : to.accept(api, client);
+      if (typeof to === 'string') return this.#tunnel(to, api, client);
+      if (to !== undefined) return to.accept(api, this.#asAnnounced(api, client));
       const isDecided = () => this.apis() !== target.apis || target.to !== undefined;
       const accepting = waitUntil(runtime, isDecided, { pollMs: RETRY_MS, timeoutMs: VACANCY_MS }).then(
         () => {
@@ -206,10 +209,9 @@ export class ClientRouter {
 
   /** A connection that another node passes on. */
   readonly serveConnection = (channel: Channel): void => {
-    const { runtime, shard, apiPorts } = this.#options;
+    const { runtime, shard, announcedPorts } = this.#options;
     serveTunnel(runtime, channel, (api, client) => {
-      // An API recognises its regional endpoint by the port.
-      const port = client.port === GLOBAL_PORT ? GLOBAL_PORT : (apiPorts[api] ?? client.port);
+      const port = client.port === GLOBAL_PORT ? GLOBAL_PORT : (announcedPorts[api] ?? client.port);
       const handler = shard()?.term?.local.apis?.accept(api, { ...client, port });
       if (handler === undefined) {
         this.#options.unserved.count('connection');
@@ -287,6 +289,14 @@ export class ClientRouter {
       },
     );
     return isRead(api, request) ? calls.watch(answer, isMisdirected) : answer;
+  }
+
+  /** An API recognises its regional endpoint by the port that it announces, which may be a balancer's. */
+  #asAnnounced(api: ApiName, client: Connection): Connection {
+    const { apiPorts, announcedPorts } = this.#options;
+    const port = announcedPorts[api] ?? client.port;
+    if (client.port !== apiPorts[api] || client.port === port) return client;
+    return { ...relayed(client), port, ...(client.move && { move: () => client.move?.() }) };
   }
 
   #tunnel(address: string, api: ApiName, client: Connection): ConnectionHandler {
