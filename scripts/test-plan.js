@@ -159,7 +159,10 @@ export const PARTS = {
     ...cluster('the table of outages, which needs root and mongod', ...clusterFiles('outages')),
     isVerbose: true,
   },
-  'cluster-manual': cluster('the documented set-up, which needs root', ...clusterFiles('documented')),
+  'cluster-manual': cluster(
+    'the documented set-up, which needs root',
+    ...clusterFiles('documented', 'haproxy'),
+  ),
   ...Object.fromEntries(
     [1, 2, 3, 4].map((n) => [
       `cluster-clients-${n}`,

@@ -3,7 +3,7 @@
  * docs/operating/cluster-failures.md. `OUTAGES` has the names of events and set-ups; without any, all run.
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { awaitHealth, EVENTS } from './outages/events.ts';
+import { awaitHealth, EVENTS, leadToFirstRegion } from './outages/events.ts';
 import { startHaproxySetUp } from './outages/haproxy-set-up.ts';
 import { commandsOf } from './outages/load-process.ts';
 import { startLocalSetUp } from './outages/local-set-up.ts';
@@ -62,7 +62,8 @@ afterAll(() => {
 
 describe.each(chosenOf(SET_UPS))('%s', (name) => {
   const isMongod = name === 'mongod';
-  const events = chosenOf(EVENTS).filter((event) => !isMongod || EVENTS[event].mongod);
+  const applies = ({ mongod, setUps }) => (isMongod ? mongod : (setUps?.includes(name) ?? true));
+  const events = chosenOf(EVENTS).filter((event) => applies(EVENTS[event]));
   const closers = [];
   let setUp: Awaited<ReturnType<typeof startLocalSetUp>>;
   let load: ReturnType<typeof commandsOf>;
@@ -87,6 +88,7 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
     await recover(event);
     const prepared = isMongod ? undefined : await event.prepare?.(setUp);
+    if (!isMongod) await leadToFirstRegion(setUp);
     const keepsConnections = event.isPlanned && !event.stopsNodes?.(setUp);
     await load('begin', { isBusy: !isMongod && (keepsConnections || event.cutsBusyClients) });
     try {

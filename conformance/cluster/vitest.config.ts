@@ -4,7 +4,8 @@ import { TestResults } from '../../scripts/test-results.js';
 const { CLUSTER_NAMESPACES, CLUSTER_SHORT, CLUSTER_UPGRADE, VITEST_COMMAND } = process.env;
 /** These need the build of a release. */
 const UPGRADES = ['cluster/upgrade.test.ts', 'cluster/full-stop.test.ts'];
-const DOCUMENTED = 'cluster/documented.test.ts';
+/** These need HAProxy, and fixed ports. */
+const DOCUMENTED = ['cluster/documented.test.ts', 'cluster/haproxy.test.ts'];
 const LONG = [
   'cluster/growth.test.ts',
   'cluster/hung-primary.test.ts',
@@ -18,7 +19,7 @@ const LONG = [
   'cluster/outages.test.ts',
   'cluster/promotion.test.ts',
   'cluster/registrar.test.ts',
-  DOCUMENTED,
+  ...DOCUMENTED,
 ];
 /** The machines of the documented set-up have users and mounts of their own. */
 const hasMachines = CLUSTER_NAMESPACES === '1' && process.getuid() === 0;
@@ -32,7 +33,7 @@ export default defineConfig({
       : [
           ...UPGRADES,
           ...(CLUSTER_SHORT === '1' ? LONG : []),
-          ...(hasMachines || VITEST_COMMAND === 'list' ? [] : [DOCUMENTED]),
+          ...(hasMachines || VITEST_COMMAND === 'list' ? [] : DOCUMENTED),
         ],
     maxWorkers: 1,
     reporters: ['verbose', new TestResults()],

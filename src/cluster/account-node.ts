@@ -225,6 +225,11 @@ export class AccountNode {
     return account !== undefined && (isGone(account, region) || writeRegionFor(account, region) !== region);
   }
 
+  /** Whether the node passes its clients on to another region; see routing/detour.ts. */
+  get isAway(): boolean {
+    return this.#detour.isAway;
+  }
+
   /** Whether the global name may lead to this node. */
   probeWritable(): boolean {
     const { account } = this;

@@ -2,6 +2,7 @@
  * What happens to a cluster. An event's `strike` gets the set-up, `outlast`, which waits until every
  * client works again, and the result of its `prepare`. It returns with everything restarted. `mongod` is the
  * nearest event of a replica set. A planned event that stops no node also has the busy clients of load.mjs.
+ * An event with `setUps` runs only on those.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { vi } from 'vitest';
@@ -82,6 +83,23 @@ async function freezeServer(setUp, member: string, outlast, title?: string): Pro
 
 const firstRegion = (setUp) => setUp.nodes.slice(0, 2);
 
+/** Leaves `node` as the only one of the first region, and the leader of all its shards. */
+async function runAlone(setUp, node): Promise<void> {
+  await signalAll(setUp, firstRegion(setUp), 'INT');
+  await setUp.start(node);
+  await until(`${node} to take clients`, () => setUp.passes(node, '/writable'));
+  await eventually(() => setUp.manage('GET', '/cluster').then((view) => demandLeaders(view, false)));
+}
+
+/** Each event begins with the clients in the first region, wherever an earlier one has left the global name. */
+export async function leadToFirstRegion(setUp): Promise<void> {
+  const probes = () => Promise.all(firstRegion(setUp).map((node) => setUp.passes(node, '/writable')));
+  await until('the first region to take clients', async () => (await probes()).includes(true));
+  await setUp.restartGlobalBalancer?.();
+  // The balancer needs two checks.
+  await sleep(1_000);
+}
+
 /** In this order, events of PostgreSQL fill the time for which nodes keep the shards that they took over. */
 export const EVENTS = {
   stop: {
@@ -114,6 +132,21 @@ export const EVENTS = {
       for (const member of set.members) await set.stop(member, 'SIGTERM', async () => undefined);
     },
   },
+  /** Clients move to the second region, and must stay there when the first returns. */
+  'restart-region': {
+    title: "A region's only node restarts",
+    isPlanned: true,
+    stopsNodes: () => true,
+    setUps: ['haproxy'],
+    prepare: (setUp) => runAlone(setUp, setUp.nodes[0]),
+    async strike(setUp, outlast) {
+      const [only, other] = firstRegion(setUp);
+      await restart(setUp, only);
+      await until(`${only} to take clients`, () => setUp.passes(only, '/writable'));
+      await outlast().finally(() => setUp.start(other));
+      await awaitHealth(setUp, { needsPlacement: true });
+    },
+  },
   certificates: {
     title: 'Certificates are renewed and revoked',
     isPlanned: true,
@@ -134,12 +167,7 @@ export const EVENTS = {
         nodes.find(({ address }) => address === setUp.addressOf(node)).leads.some(({ shard }) => shard === 0);
       const [a, b] = firstRegion(setUp);
       const [planned, other] = leadsFirst(a) ? [a, b] : [b, a];
-      await signalAll(setUp, [planned, other], 'INT');
-      await setUp.start(other);
-      await until(`${other} to take clients`, () => setUp.passes(other, '/writable'));
-      await eventually(() => setUp.manage('GET', '/cluster').then((view) => demandLeaders(view, false)));
-      // Within two checks the balancer leads the global name back, and cuts connections to the other region.
-      await sleep(1_000);
+      await runAlone(setUp, other);
       return planned;
     },
     async strike(setUp, _outlast, planned) {

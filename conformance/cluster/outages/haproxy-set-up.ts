@@ -45,6 +45,12 @@ export async function startHaproxySetUp(onClose) {
       ),
     start: (name) => machines.start(name, unitOf(name)),
     signal: (name, signal) => machines.signal(name, unitOf(name), signal),
+    async restartGlobalBalancer() {
+      await machines.signal('lb-global', 'orrery-haproxy', 'TERM');
+      await machines.start('lb-global', 'orrery-haproxy');
+      const dial = () => machines.shell('admin', `: </dev/tcp/${host}/443`);
+      await vi.waitFor(dial, { timeout: 30_000, interval: 100 });
+    },
     inDataFolder: (member, script) => machines.shell(member, `cd /var/lib/postgresql/orrery\n${script}`),
     patroni(member, target, body) {
       const flags = '--cacert engines-ca.pem -u patroni:$PATRONI_RESTAPI_PASSWORD';

@@ -102,8 +102,11 @@ export async function listenForClients(
   const listen = async (ports: readonly ApiPort[], target: 'apis' | 'globalApis') => {
     try {
       const onUnserved = (kind: UnservedKind | undefined) => node()?.unserved.count(kind);
-      const amend = (response: HttpResponse) =>
-        drain.hasBegun ? asLast(response) : node()?.writesElsewhere ? closeIfRefused(response) : response;
+      const amend = (response: HttpResponse) => {
+        // The global name is leaving this node, and a Table client has to follow it.
+        if (drain.hasBegun || node()?.isAway) return asLast(response);
+        return node()?.writesElsewhere ? closeIfRefused(response) : response;
+      };
       const own = { ...options, ports };
       const listeners = await listenApis(own, () => node()?.router[target](), { onUnserved, amend });
       opened.push(listeners);
