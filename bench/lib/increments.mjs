@@ -15,7 +15,7 @@ const SHARDS = [0, 1];
 const KILOBYTES = [1, 100];
 const WRITERS = [1, 32];
 /** Until then, the compiler's threads cost more than the writes. */
-const WARM_UP = { writers: 16, writes: 500 };
+const WARM_UP = { writers: 16, writes: 1_500 };
 
 /** Four fields, because one of a Table entity has at most 64 KB. */
 const fillerOf = (kilobytes) =>
