@@ -16,6 +16,8 @@ export interface ContainerPath {
 
 /** Options common to all data requests. */
 export interface RequestContext {
+  /** The client of a single write does not want its item back, so no other process sends it. */
+  readonly isMinimal?: boolean;
   /** Session-token header as received. */
   readonly sessionToken?: string;
   /** The client asks another region if this one cannot get the token's writes, so it need not wait here. */

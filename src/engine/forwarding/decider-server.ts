@@ -14,6 +14,7 @@ import type {
 } from '../links/questions.ts';
 import type { BatchResult } from '../messages.ts';
 import type { OperationRequest } from '../operations.ts';
+import { resultToSend } from '../requests/message-size.ts';
 import { encodeError, withErrors } from '../requests/wire-error.ts';
 import { verdictToSend } from '../routing/shard-calls.ts';
 import { demandDecider, type ForwardingOptions } from './forwarded-operations.ts';
@@ -65,8 +66,9 @@ async function serve(options: DeciderServerOptions, question: DeciderQuestion): 
   if (kind === 'deleteConflict') return { answer, positions: positionsOf(options, [{ path: request.path }]) };
   // The sender waits for the position in the answer's head.
   options.gate.expedite();
+  const hasErrors = kind === 'batch' || kind === 'bulk';
   return {
-    answer: kind === 'batch' || kind === 'bulk' ? withErrors(answer as BatchResult, encodeError) : answer,
+    answer: hasErrors ? withErrors(answer as BatchResult, encodeError) : resultToSend(request, answer),
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../resource/index.ts';
+import type { ItemResult, RequestContext } from '../messages.ts';
 
 /**
  * Half of the longest frame that a node accepts. A longer frame would close the channel and fail its
@@ -36,4 +37,9 @@ export function demandShallow(value: unknown, depth = 0): void {
   if (depth === DEPTH_MAX)
     throw new DatabaseError('BadRequest', 'A parameter, argument or filter is nested too deeply.');
   for (const part of Array.isArray(value) ? value : Object.values(value)) demandShallow(part, depth + 1);
+}
+
+/** The result of an operation, as it travels to the process that has sent the request. */
+export function resultToSend({ isMinimal }: RequestContext, result: unknown): unknown {
+  return isMinimal === true ? { ...(result as ItemResult), body: undefined } : result;
 }

@@ -22,6 +22,7 @@ import { type Runtime, waitUntil } from '../../runtime/index.ts';
 import { awaitRevision } from '../catalog/await-revision.ts';
 import type { LeaseGate } from '../consistency/lease-gate.ts';
 import type { Engine } from '../engine.ts';
+import { resultToSend } from '../requests/message-size.ts';
 import { overloaded } from '../requests/overload.ts';
 import { redirectionOf } from '../requests/redirect.ts';
 import { encodeError } from '../requests/wire-error.ts';
@@ -78,7 +79,7 @@ export class ShardServer {
     this.#running++;
     try {
       const result = await operation({ ...call.request, requestedAtMs }, ...call.rest);
-      return { result, revision: directory.state.revision };
+      return { result: resultToSend(call.request, result), revision: directory.state.revision };
     } catch (error) {
       if (error instanceof DatabaseError && this.#hasMetMove(error, before)) {
         // While a prepare waited, the other shards' parts would hold back commits that the move needs.

@@ -49,18 +49,20 @@ export function handleItem(exchange: Exchange): Reply {
     case 'PUT':
       addTriggers(request, target);
       if (!isIdempotent(target)) addRequestId(exchange, target);
+      if (isMinimal(request)) target.isMinimal = true;
       markIfDecided(exchange, target, [writeOf('replace', target)]);
       return items
         .replace(target, request.body)
-        .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
+        .then((answer) => itemResponse(exchange, answer, target.isMinimal));
     case 'PATCH':
       refuseTriggers(request);
       if (isEmptyPatch(request.body)) return unmodified(exchange, target);
       addRequestId(exchange, target);
+      if (isMinimal(request)) target.isMinimal = true;
       markIfDecided(exchange, target, [writeOf('patch', target, request.body)]);
       return items
         .patch(target, request.body)
-        .then((answer) => itemResponse(exchange, answer, isMinimal(request)));
+        .then((answer) => itemResponse(exchange, answer, target.isMinimal));
     case 'DELETE':
       addTriggers(request, target);
       addRequestId(exchange, target);
@@ -107,11 +109,12 @@ function writeItem(exchange: Exchange): Reply {
   addPreconditions(request, write);
   addIndexing(request, write);
   addTriggers(request, write);
+  if (isMinimal(request)) write.isMinimal = true;
   const isUpsert = isSet(request, 'x-ms-documentdb-is-upsert');
   if (!isUpsert || !isIdempotent(write)) addRequestId(exchange, write);
   markIfDecided(exchange, write, [writeOf(isUpsert ? 'upsert' : 'create', write)]);
   const done = isUpsert ? items.upsert(write) : items.create(write);
-  return done.then((answer) => itemResponse(exchange, answer, isMinimal(request)));
+  return done.then((answer) => itemResponse(exchange, answer, write.isMinimal));
 }
 
 function listItems(exchange: Exchange): Reply {
