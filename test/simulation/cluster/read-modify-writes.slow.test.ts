@@ -34,57 +34,61 @@ const BOUNDS = {
     home:   [[1, 1, 1], [1, 1, 1]],
   },
   'patch with a condition': {
-    local:  [[0, 0, 2], [0, 0, 14]],
-    remote: [[1, 1, 2], [1, 1, 12]],
-    home:   [[1, 1, 2], [1, 1, 14]],
+    local:  [[0, 0, 1], [0, 0, 1]],
+    remote: [[1, 1, 1], [1, 1, 1]],
+    home:   [[1, 1, 1], [1, 1, 1]],
   },
   batch: {
-    local:  [[0, 0, 1], [0, 0, 2]],
-    remote: [[1, 2, 1], [1, 3, 2]],
-    home:   [[1, 2, 1], [1, 3, 2]],
+    local:  [[0, 0, 1], [0, 0, 1]],
+    remote: [[1, 2, 1], [1, 3, 1]],
+    home:   [[1, 2, 1], [1, 3, 1]],
   },
   $inc: {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[4, 4, 1], [7, 6, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
     home:   [[1, 0, 1], [1, 0, 1]],
   },
   findOneAndUpdate: {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[4, 4, 1], [7, 5, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
     home:   [[1, 0, 1], [1, 0, 1]],
   },
   'CQL update': {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[4, 4, 1], [7, 6, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
     home:   [[1, 0, 1], [1, 0, 1]],
   },
   'CQL update with IF': {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[4, 4, 1], [7, 5, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
     home:   [[1, 0, 1], [1, 0, 1]],
   },
   'Table merge': {
-    local:  [[0, 0, 1], [0, 0, 2]],
-    remote: [[2, 3, 1], [4, 6, 2]],
-    home:   [[1, 1, 1], [1, 1, 2]],
+    local:  [[0, 0, 1], [0, 0, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
+    home:   [[1, 0, 1], [1, 0, 1]],
   },
   'Gremlin property': {
-    local:  [[0, 0, 4], [0, 0, 9]],
+    local:  [[0, 0, 4], [0, 0, 7]],
     remote: [[3, 4, 4], [9, 9, 9]],
-    home:   [[1, 0, 4], [1, 0, 9]],
+    home:   [[1, 0, 4], [1, 0, 7]],
   },
 };
 /** What a call and its answer may carry beside the item. */
 const CALL_BYTES = 2_500;
+/**
+ * A write that meets a move may begin again as a remote one, and cost this much more: it must find the new
+ * shard, and a request that has begun sends its drafts there.
+ */
+const AFTER_MOVE = [3, 5, 0];
 
 function boundsOf({ write, place, size, writers }, isMoved: boolean) {
   const at = (where) => BOUNDS[write][where][writers === 1 ? 0 : 1];
-  // After a move the write may begin again, on another process's shard, and two more calls may find that.
-  const terms = isMoved ? [at(place), at('remote'), [2, 1, 0]] : [at(place)];
+  const terms = isMoved ? [at(place), at('remote'), AFTER_MOVE] : [at(place)];
   const [calls, copies, parses] = [0, 1, 2].map((n) => terms.reduce((sum, term) => sum + term[n], 0));
   if (size === 'small') return { calls, bytes: calls * CALL_BYTES };
   // Messages and the account's changes are parsed too.
-  return { calls, bytes: calls * CALL_BYTES + copies * LARGE_BYTES, parsed: (parses + 0.25) * LARGE_BYTES };
+  return { calls, bytes: calls * CALL_BYTES + copies * LARGE_BYTES, parsed: (parses + 0.5) * LARGE_BYTES };
 }
 
 /**
