@@ -163,7 +163,7 @@ export {
   securityOf,
 } from './security/security.ts';
 export { balancingMove, gatheringMove, type RangeMove } from './shards/balance.ts';
-export { hasJointCommits } from './shards/homes.ts';
+export { followersOf, hasJointCommits } from './shards/homes.ts';
 export { chooseLogGroups, DEFAULT_LOG_GROUP, logGroupsOf } from './shards/log-groups.ts';
 export {
   isBusy,

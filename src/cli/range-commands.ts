@@ -18,6 +18,7 @@ interface MoveResult {
   readonly range: string;
   readonly shard: number;
   readonly isDone: boolean;
+  readonly followers?: readonly string[];
 }
 
 /**
@@ -76,7 +77,10 @@ function describeMerge({ ranges, into, isDone }: MergeResult): string {
   return `ranges ${parents} are being merged into ${into}; they serve until every region is ready`;
 }
 
-function describeMove({ range, shard, isDone }: MoveResult): string {
-  if (isDone) return `range ${range} was moved to shard ${shard}`;
-  return `range ${range} is moving to shard ${shard}; it serves while it is copied`;
+function describeMove({ range, shard, isDone, followers }: MoveResult): string {
+  const own = isDone
+    ? `range ${range} was moved to shard ${shard}`
+    : `range ${range} is moving to shard ${shard}; it serves while it is copied`;
+  if (followers === undefined) return own;
+  return `${own}; the other unsharded collections of its database follow: ${followers.join(', ')}`;
 }

@@ -36,6 +36,12 @@ export function collectionsByDatabase({ containers }: AccountState): Map<string,
   return groups;
 }
 
+/** The collections that follow a container to the shard `to`, because they stay together with it. */
+export function followersOf(state: AccountState, container: ContainerRecord, to: number): ContainerRecord[] {
+  const group = isUnshardedCollection(container) && collectionsByDatabase(state).get(container.databaseRid);
+  return (group || []).filter((one) => one.rid !== container.rid && shardsOf(one).some((at) => at !== to));
+}
+
 /** The shard in which a database's unsharded collections belong; undefined if it has none. */
 export function homeShard(state: AccountState, group: readonly ContainerRecord[]): number | undefined {
   const [oldest] = group;

@@ -5,6 +5,7 @@ import {
   applyCommand,
   type ContainerRecord,
   changeOf,
+  followersOf,
   type ListedRange,
   movesOf,
   rangeById,
@@ -98,7 +99,10 @@ export async function moveRange(around: RouteContext, body: Json | undefined): P
   if (typeof shard !== 'number') throw new DatabaseError('BadRequest', 'shard must be the number of a shard');
   const { rid } = container;
   const rangeId = range ?? firstBy(await weigh(around.deployment, container), (bytes) => -bytes);
-  return { container: rid, range: rangeId, shard, isDone: await runMove(around, rid, rangeId, shard) };
+  const others = followersOf(around.deployment.directory.state, container, shard);
+  const followers = others.map(({ definition }) => definition.id);
+  const isDone = await runMove(around, rid, rangeId, shard);
+  return { container: rid, range: rangeId, shard, isDone, ...(followers.length > 0 && { followers }) };
 }
 
 /** False if the move is still in progress at the timeout. */

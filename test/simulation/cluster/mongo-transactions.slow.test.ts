@@ -9,6 +9,7 @@ const add = (update: string, n: number) => ({ update, updates: [{ q: { _id: 1 },
 async function move(cluster, container: string, shard: number) {
   const { body } = await cluster.manage('B1', 'POST', '/move', { container, shard });
   expect(body).toMatchObject({ isDone: true });
+  return body;
 }
 
 async function totalIn({ begin }): Promise<number> {
@@ -55,7 +56,7 @@ test.each([
       await cluster.until(() => commits > before + 5);
     };
     await awaitCommits();
-    await move(cluster, 'mongo/y', 1 - home);
+    expect((await move(cluster, 'mongo/y', 1 - home)).followers).toEqual(['x', 'z']);
     await cluster.until(() => ACCOUNTS.every((name) => shardOf(cluster, name) !== home));
     await awaitCommits();
     cluster.crash(cluster.leader('A', 1 - home));
