@@ -16,7 +16,7 @@ export interface ContainerPath {
 
 /** Options common to all data requests. */
 export interface RequestContext {
-  /** The client of a single write does not want its item back, so no other process sends it. */
+  /** The client of a single write or a batch wants no written item back, so no process sends one. */
   readonly isMinimal?: boolean;
   /** Session-token header as received. */
   readonly sessionToken?: string;

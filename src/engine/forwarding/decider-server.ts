@@ -66,9 +66,9 @@ async function serve(options: DeciderServerOptions, question: DeciderQuestion): 
   if (kind === 'deleteConflict') return { answer, positions: positionsOf(options, [{ path: request.path }]) };
   // The sender waits for the position in the answer's head.
   options.gate.expedite();
-  const hasErrors = kind === 'batch' || kind === 'bulk';
+  const sent = resultToSend(request, answer);
   return {
-    answer: hasErrors ? withErrors(answer as BatchResult, encodeError) : resultToSend(request, answer),
+    answer: kind === 'batch' || kind === 'bulk' ? withErrors(sent as BatchResult, encodeError) : sent,
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { DatabaseError } from '../../errors/index.ts';
 import { ITEM_BYTES_MAX, LARGE_ITEM_LIMITS } from '../../resource/index.ts';
-import type { ItemResult, RequestContext } from '../messages.ts';
+import type { BatchRequest, BatchResult, ItemResult, RequestContext } from '../messages.ts';
 
 /**
  * Half of the longest frame that a node accepts. A longer frame would close the channel and fail its
@@ -40,6 +40,14 @@ export function demandShallow(value: unknown, depth = 0): void {
 }
 
 /** The result of an operation, as it travels to the process that has sent the request. */
-export function resultToSend({ isMinimal }: RequestContext, result: unknown): unknown {
-  return isMinimal === true ? { ...(result as ItemResult), body: undefined } : result;
+export function resultToSend(request: RequestContext, result: unknown): unknown {
+  if (request.isMinimal !== true) return result;
+  if (!('operations' in request)) return { ...(result as ItemResult), body: undefined };
+  const [{ operations }, answer] = [request as BatchRequest, result as BatchResult];
+  const results = answer.results.map((one, at) =>
+    typeof one === 'object' && 'body' in one && operations[at]?.kind !== 'read'
+      ? { ...one, body: undefined }
+      : one,
+  );
+  return { ...answer, results };
 }

@@ -30,18 +30,18 @@ const PADS = { small: ['x'], large: Array(LARGE_BYTES / 4_000).fill('x'.repeat(4
 const BOUNDS = {
   patch: {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[1, 1, 1], [1, 1, 1]],
-    home:   [[1, 1, 1], [1, 1, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
+    home:   [[1, 0, 1], [1, 0, 1]],
   },
   'patch with a condition': {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[1, 1, 1], [1, 1, 1]],
-    home:   [[1, 1, 1], [1, 1, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
+    home:   [[1, 0, 1], [1, 0, 1]],
   },
   batch: {
     local:  [[0, 0, 1], [0, 0, 1]],
-    remote: [[1, 2, 1], [1, 3, 1]],
-    home:   [[1, 2, 1], [1, 3, 1]],
+    remote: [[1, 0, 1], [1, 0, 1]],
+    home:   [[1, 0, 1], [1, 0, 1]],
   },
   $inc: {
     local:  [[0, 0, 1], [0, 0, 1]],

@@ -6,7 +6,13 @@ import { clientOf } from '../../protocol/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { addContext, containerPath, type Mutable, partitionKeyOf } from '../http/request-headers.ts';
+import {
+  addContext,
+  containerPath,
+  isMinimal,
+  type Mutable,
+  partitionKeyOf,
+} from '../http/request-headers.ts';
 import { addRequestId } from '../http/request-id.ts';
 import { dataHeaders } from '../http/response.ts';
 import { markIfDecided } from './deciding.ts';
@@ -46,6 +52,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   };
   addContext(request, batch);
   addRequestId(exchange, batch);
+  if (isMinimal(request)) batch.isMinimal = true;
   markIfDecided(exchange, batch, batch.operations);
   const answer = await service.engine.items.batch(batch);
   exchange.failedStatuses = failedStatusesOf(answer.results);
