@@ -50,14 +50,14 @@ export function transact(options: ModelWritesOptions, scope: PartitionScope, wor
     inner.decision = scope.decision;
     const transaction = new ModelTransaction(handle, scope, inner);
     transaction.contender = work.contender;
-    const run = new StepRun(items.yieldingWrites, work);
+    const run = new StepRun(items.yieldingWrites, work, [inner]);
     let endRunning: (() => void) | undefined;
     try {
       try {
         checkWork(options, scope, work);
         if (!run.begin(work.steps([transaction]))) {
           endRunning = scope.retry && attempts.noteRunning(scope.retry);
-          await run.finish([place], [inner], scope.requestedAtMs);
+          await run.finish([place], scope.requestedAtMs);
           run.resume(() => {
             if (scope.retry && findEarlier(partition, scope.retry, scope.statements?.[0])) return false;
             requireUnfenced(runtime, attempts, scope);

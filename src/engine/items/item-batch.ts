@@ -163,11 +163,11 @@ async function attemptBatch(
   transaction.isExplicit = !batch.isPatch;
   const [room, allEdits, done] = [new ResponseBudget(), new BatchEdits(), [] as Success[]];
   const attempt: Attempt = { handle, transaction, contender, room, allEdits, patched: new Map(), done };
-  const run = new StepRun(writes, { contender });
+  const run = new StepRun(writes, { contender }, [transaction]);
   try {
     const hasYielded = !run.begin(performAll(attempt, batch));
     if (hasYielded) {
-      await run.finish([place], [transaction], contender.options.sinceMs);
+      await run.finish([place], contender.options.sinceMs);
       const isRepeated = () => request.requestId && partition.retries.findRequest(request.requestId);
       run.resume(() => !isRepeated() && transaction.moveTo(partition.writes.commitPoint()));
     }

@@ -85,11 +85,16 @@ export function transactMany(
     requireOnlyAttempt(options, scope);
     physical[0]?.partition.writes.follow(scope.afterTime);
     const joint = new JointCommit(scope.decision);
-    const run = new StepRun(options.items.yieldingWrites, work);
+    let run: StepRun | undefined;
     let endRunning: (() => void) | undefined;
     try {
       const parts = places.map((place) => partOf(joint, place, scope, work));
       const claimants = parts.map(({ claimant }) => claimant);
+      run = new StepRun(
+        options.items.yieldingWrites,
+        work,
+        parts.map(({ inner }) => inner),
+      );
       let end: (() => Promise<unknown>) | undefined;
       function* endingSteps(): Steps<void> {
         if (ending !== undefined) end = yield* ending({ joint, places, claimants });
@@ -98,12 +103,7 @@ export function transactMany(
       if (run.begin(work.steps(parts))) finish(endingSteps());
       else {
         endRunning = scope.retry && attempts.noteRunning(scope.retry);
-        await run.finish(
-          places,
-          parts.map(({ inner }) => inner),
-          scope.requestedAtMs,
-          endingSteps(),
-        );
+        await run.finish(places, scope.requestedAtMs, endingSteps());
         run.resume(() => {
           if (findEarlierInAny(scope, places, physical)) return false;
           requireOnlyAttempt(options, scope);
@@ -139,7 +139,7 @@ export function transactMany(
       throw ResultError.withHead(error, resultOf(LOOKUP_CHARGE));
     } finally {
       endRunning?.();
-      run.release();
+      run?.release();
     }
   });
 }

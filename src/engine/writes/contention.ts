@@ -1,10 +1,12 @@
 /**
  * The loop of every write that decides outside the atomic step, and its rules (decision 223).
  *
- * A write works in the atomic step until it has used its *allowance*, and then yields. If another write
- * overtakes it, it runs again with a larger allowance, so that it does not starve. Writes that would overtake
- * each other wait in a queue for each item. A write joins all of its queues in one step, and only once, so
- * there is no deadlock.
+ * A write works in the atomic step until it has used its *allowance*, and then yields. Writes that would
+ * overtake each other wait in a queue for each item. A write joins all of its queues in one step, and only
+ * once, so there is no deadlock.
+ *
+ * So that an overtaken write does not starve, it runs again with a larger allowance. If even that would not
+ * last, it keeps yielding, and *bars* its items: short writes then join their queues too.
  */
 import { WORK_PER_UNIT } from '../../base/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
@@ -20,14 +22,24 @@ export const BYTE_WORK = 2;
 /** A write is repeated during this share of its timeout. */
 const RETRY_SHARE = 0.8;
 const RETRY_AFTER_MS = 50;
+/** How often a write in a queue checks whether its request is over. */
+const CHECK_MS = 50;
 
-/** For each item, resolves when its last queued write ends, with the item's new state if that is known. */
-type Queues = Map<string, Promise<StepOutcome | undefined>>;
+type Left = StepOutcome | undefined;
+
+/** By the names of items. */
+interface Queues {
+  /** Resolves when the item's last queued write ends, with its new state if that is known. */
+  readonly ends: Map<string, Promise<Left>>;
+  /** The writes that bar an item. */
+  readonly barring: Set<Contender>;
+}
 
 interface Place {
   readonly id: string;
-  readonly before: Promise<StepOutcome | undefined> | undefined;
-  leave(left: StepOutcome | undefined): void;
+  readonly name: string;
+  readonly before: Promise<Left> | undefined;
+  leave(left: Left): void;
 }
 
 export interface ContenderOptions {
@@ -45,7 +57,9 @@ export class Contender {
   readonly #queues: Queues;
   #losses = 0;
   #work = 0;
+  #allowance = ALLOWANCES[0] as number;
   #places: readonly Place[] | undefined;
+  #turn: Promise<void> | undefined;
   #known: Assumptions | undefined;
 
   constructor(queues: Queues, options: ContenderOptions) {
@@ -61,10 +75,10 @@ export class Contender {
 
   /** Whether the running attempt has used its allowance. */
   get isDue(): boolean {
-    return this.#work >= (ALLOWANCES[this.#losses] ?? (ALLOWANCES.at(-1) as number));
+    return this.#work >= this.#allowance;
   }
 
-  /** Whether it was overtaken even with the largest allowance. */
+  /** Whether it has been overtaken once for each allowance. */
   get isStarving(): boolean {
     return this.#losses >= ALLOWANCES.length;
   }
@@ -79,46 +93,63 @@ export class Contender {
 
   /** Another write has overtaken the attempt, which used these items. */
   lose(ids: readonly string[]): void {
-    this.#losses++;
+    const larger = ALLOWANCES[Math.min(++this.#losses, ALLOWANCES.length - 1)] as number;
     this.join(ids);
+    this.#allowance = this.#work < larger ? larger : (ALLOWANCES[0] as number);
+    if (this.#work >= larger && this.#places?.length) this.#queues.barring.add(this);
   }
 
   isQueued(id: string): boolean {
-    return this.#queues.size > 0 && this.#queues.has(this.#nameOf(id));
+    return this.#queues.ends.size > 0 && this.#queues.ends.has(this.#nameOf(id));
+  }
+
+  /** Whether a short write, which uses `ids`, may go on. If not, its next attempt waits. */
+  passes(ids: () => readonly string[]): boolean {
+    const { barring } = this.#queues;
+    if (barring.size === 0 || this.#places !== undefined) return true;
+    const barred = new Set([...barring].flatMap((other) => other.#places?.map(({ name }) => name) ?? []));
+    return this.join(ids().filter((id) => barred.has(this.#nameOf(id))));
   }
 
   /** Joins the queues of the items. Returns whether the attempt may go on; if not, the next one waits. */
   join(ids: readonly string[]): boolean {
     if (this.#places !== undefined || this.options.scope === undefined || ids.length === 0) return true;
+    const { ends } = this.#queues;
     const byName = new Map(ids.map((id) => [this.#nameOf(id), id]));
     this.#places = [...byName].map(([name, id]) => {
-      const before = this.#queues.get(name);
-      const { promise, resolve } = Promise.withResolvers<StepOutcome | undefined>();
-      this.#queues.set(name, promise);
-      const leave = (left: StepOutcome | undefined): void => {
-        if (this.#queues.get(name) === promise) this.#queues.delete(name);
-        resolve(left);
-      };
-      return { id, before, leave };
+      const before = ends.get(name);
+      const { promise, resolve } = Promise.withResolvers<Left>();
+      // A write that gives up while it waits must not let its successor pass the others.
+      const end = before?.then(() => promise) ?? promise;
+      ends.set(name, end);
+      void end.then(() => ends.get(name) === end && ends.delete(name));
+      return { id, name, before, leave: resolve };
     });
-    return this.#places.every(({ before }) => before === undefined);
+    if (this.#places.every(({ before }) => before === undefined)) return true;
+    this.#turn = this.#assumeLeft(this.#places);
+    return false;
   }
 
-  /** Waits for the writes ahead of it, and assumes the items as they have left them. */
-  async awaitTurn(): Promise<void> {
-    const places = this.#places;
-    if (places === undefined) return;
-    this.#places = places.map((place) => ({ ...place, before: undefined }));
+  /** Resolves when the writes ahead of it have ended. Undefined if it has nothing to wait for. */
+  get turn(): Promise<void> | undefined {
+    return this.#turn;
+  }
+
+  async #assumeLeft(places: readonly Place[]): Promise<void> {
     for (const { id, before } of places) {
       const left = await before;
       if (left !== undefined) this.known.set(readKey(id), left);
     }
+    this.#turn = undefined;
   }
 
   /** An attempt that has outlived the write joins no queue. */
   leave(isCommitted: boolean): void {
-    for (const { id, leave } of this.#places ?? NO_PLACES)
-      leave(isCommitted ? this.#known?.get(readKey(id)) : undefined);
+    if (this.#places !== undefined) {
+      for (const { id, leave } of this.#places)
+        leave(isCommitted ? this.#known?.get(readKey(id)) : undefined);
+      this.#queues.barring.delete(this);
+    }
     this.#places = NO_PLACES;
   }
 
@@ -133,12 +164,12 @@ export class Contender {
 const NO_PLACES: readonly Place[] = [];
 
 export class Contention {
-  readonly #queues: Queues = new Map();
-  readonly #runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly #queues: Queues = { ends: new Map(), barring: new Set() };
+  readonly #runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
   readonly #timeoutMs: number;
 
   /** `timeoutMs` is the operation timeout. */
-  constructor(runtime: Pick<Runtime, 'monotonicMs'>, timeoutMs: number) {
+  constructor(runtime: Pick<Runtime, 'monotonicMs' | 'after'>, timeoutMs: number) {
     this.#runtime = runtime;
     this.#timeoutMs = timeoutMs;
   }
@@ -161,14 +192,23 @@ export class Contention {
           if (!isUncommitted(error, 'overtaken')) throw error;
         }
         sinceMs ??= this.#runtime.monotonicMs();
-        await contender.awaitTurn();
-        const isLate = this.#runtime.monotonicMs() - sinceMs >= this.#timeoutMs * RETRY_SHARE;
-        if (isLate && (options.sinceMs !== undefined || contender.isStarving))
-          throw overloaded('contention', RETRY_AFTER_MS);
-        options.check?.();
+        do {
+          if (contender.turn !== undefined) await this.#briefly(contender.turn);
+          const isLate = this.#runtime.monotonicMs() - sinceMs >= this.#timeoutMs * RETRY_SHARE;
+          if (isLate && (options.sinceMs !== undefined || contender.isStarving))
+            throw overloaded('contention', RETRY_AFTER_MS);
+          options.check?.();
+        } while (contender.turn !== undefined);
       }
     } finally {
       contender.leave(isCommitted);
     }
+  }
+
+  #briefly(turn: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#runtime.after(CHECK_MS, resolve);
+      void turn.then(cancel).then(resolve);
+    });
   }
 }

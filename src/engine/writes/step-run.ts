@@ -41,33 +41,39 @@ export function itemOf(put: StoredPut | undefined): Item | undefined {
 export class StepRun {
   readonly #writes: YieldingWrites;
   readonly #work: Pick<Work, 'contender' | 'mayLeave'>;
+  readonly #transactions: readonly Transaction[];
   #paused: Paused | undefined;
   #steps: Steps<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  constructor(writes: YieldingWrites, work: Pick<Work, 'contender' | 'mayLeave'>) {
+  constructor(
+    writes: YieldingWrites,
+    work: Pick<Work, 'contender' | 'mayLeave'>,
+    transactions: readonly Transaction[],
+  ) {
+    this.#transactions = transactions;
     this.#writes = writes;
     this.#work = work;
     work.contender.beginAttempt();
   }
 
-  /** Whether the write can commit in this step. */
+  /** Whether the write can commit in this step. @throws OVERTAKEN if another write bars one of its items. */
   begin(steps: Steps<void> | undefined): boolean {
-    if (steps === undefined) return true;
     const { contender } = this.#work;
     this.#steps = steps;
-    while (steps.next().done !== true) {
+    while (steps?.next().done === false) {
       contender.add(WORK_PER_TURN);
       if (contender.isDue) return false;
     }
     // The commit compares and hashes large items, which `finish` does ahead.
-    return !contender.isDue;
+    if (steps !== undefined && contender.isDue) return false;
+    if (!contender.passes(() => this.#writtenIds())) throw OVERTAKEN;
+    return true;
   }
 
-  /** Runs the remaining steps, and then `after`. `places` has one member for each of `transactions`. */
+  /** Runs the remaining steps, and then `after`. `places` has one member for each transaction. */
   async finish(
     places: readonly OpenPartition[],
-    transactions: readonly Transaction[],
     requestedAtMs: number | undefined,
     after?: Steps<void>,
   ): Promise<void> {
@@ -77,27 +83,32 @@ export class StepRun {
     const pins = new Map(physical.map(({ partition }) => [partition, partition.items.pin()]));
     const modelKeys = physical.map(({ partition }) => partition.items.unique?.modelKeys);
     const sinceMs = requestedAtMs ?? runtime.monotonicMs();
-    this.#paused = { physical, transactions, pins, modelKeys, fencing: directory.state.fencing, sinceMs };
-    for (const [at, transaction] of transactions.entries())
+    this.#paused = { physical, pins, modelKeys, fencing: directory.state.fencing, sinceMs };
+    for (const [at, transaction] of this.#transactions.entries())
       transaction.pins = pins.get((places[at] as OpenPartition).partition);
     const large = this.#used().filter(({ found }) => (found?.body.length ?? 0) >= QUEUED_BYTES_MIN);
-    if (!contender.join(large.map(({ id }) => id))) throw OVERTAKEN;
+    if (
+      !contender.join(large.map(({ id }) => id)) ||
+      !contender.passes(() => this.#used().map(({ id }) => id))
+    )
+      throw OVERTAKEN;
     const leaveMs = mayLeave ? runtime.monotonicMs() + operationTimeoutMs / 4 : Infinity;
-    await this.#writes.finish(this.#allSteps(leaveMs, transactions, after), sinceMs, () => {
+    await this.#writes.finish(this.#allSteps(leaveMs, after), sinceMs, () => {
       contender.options.check?.();
       for (const { handle, record, partition } of physical) containers.requireOpen(handle, record, partition);
       return unfinishedIn(physical.map(({ partition }) => partition));
     });
   }
 
-  *#allSteps(leaveMs: number, transactions: readonly Transaction[], after?: Steps<void>): Steps<void> {
+  *#allSteps(leaveMs: number, after?: Steps<void>): Steps<void> {
     const steps = this.#steps as Steps<void>;
     try {
       do {
         yield;
+        this.#work.contender.add(WORK_PER_TURN);
         if (this.#writes.options.runtime.monotonicMs() >= leaveMs) this.#leave();
       } while (steps.next().done !== true);
-      for (const transaction of transactions) {
+      for (const transaction of this.#transactions) {
         yield* transaction.lookAhead();
         yield;
       }
@@ -112,6 +123,8 @@ export class StepRun {
   #leave(): never {
     for (const { id, found } of this.#used())
       this.#work.contender.known.set(readKey(id), { item: itemOf(found) });
+    // No allowance would last.
+    this.#work.contender.add(Infinity);
     throw MISPLACED;
   }
 
@@ -131,7 +144,7 @@ export class StepRun {
           containers.present(handle) === handle && partition.items.unique?.modelKeys === modelKeys[at],
       );
     if (!hasSameRules || !moveToNow()) {
-      this.#work.contender.lose(this.#used().flatMap(({ id, isWritten }) => (isWritten ? id : [])));
+      this.#work.contender.lose(this.#writtenIds());
       throw OVERTAKEN;
     }
     if (this.#failure !== undefined) throw this.#failure.error;
@@ -152,10 +165,14 @@ export class StepRun {
     if (this.#paused !== undefined) for (const pins of this.#paused.pins.values()) pins.release();
   }
 
+  #writtenIds(): string[] {
+    return this.#used().flatMap(({ id, isWritten }) => (isWritten ? id : []));
+  }
+
   #used(): { id: string; found: StoredPut | undefined; isWritten: boolean }[] {
     const { scope } = this.#work.contender.options;
     if (scope === undefined) return [];
-    return (this.#paused as Paused).transactions.flatMap((transaction, part) =>
+    return this.#transactions.flatMap((transaction, part) =>
       transaction.used().map(({ key, ...use }) => ({ id: joinId(scope, part, idIn(key)), ...use })),
     );
   }
@@ -164,7 +181,6 @@ export class StepRun {
 /** What a run keeps while it yields. */
 interface Paused {
   readonly physical: readonly OpenPartition[];
-  readonly transactions: readonly Transaction[];
   readonly pins: ReadonlyMap<PartitionWriter, Pins>;
   /** The rules under which the steps run: the unique keys of each partition, and the account's fence. */
   readonly modelKeys: readonly unknown[];

@@ -99,10 +99,45 @@ test('a write with a budget gets its largest allowance, unless its request is ov
   await expect(write()).rejects.toMatchObject({ code: 'TooManyRequests' });
   expect(clock.attempts).toBe(4);
   const killed = new Error('killed');
-  await expect(
-    write(() => {
-      throw killed;
-    }),
-  ).rejects.toBe(killed);
+  await expect(write(() => throwing(killed))).rejects.toBe(killed);
   expect(clock.attempts).toBe(5);
 });
+
+/** A long write that is overtaken once, and then runs until `finish` is called. */
+function barring() {
+  const { promise, resolve: finish } = Promise.withResolvers();
+  const order = [];
+  const writes = modelWrites(options, {
+    async attempt({ name }, { contender }) {
+      contender.beginAttempt();
+      if (name !== 'long') {
+        if (!contender.passes(() => [name[0]])) throw OVERTAKEN;
+      } else if (order.push('lost') === 1) {
+        contender.add(Infinity);
+        contender.lose(['a']);
+        throw OVERTAKEN;
+      } else await promise;
+      order.push(name);
+      return {};
+    },
+  });
+  const write = (name, check?) =>
+    writes.transact({ path, name }, () => 0, new WorkBudget(new CooperativeScheduler(runtime), check));
+  return { order, finish, write };
+}
+
+test('short writes of an item wait for an overtaken one that no allowance would carry', async () => {
+  const { order, finish, write } = barring();
+  const killed = new Error('killed');
+  const [long, doomed, short] = [write('long'), write('a1', () => throwing(killed)), write('a2')];
+  await write('b');
+  await expect(doomed).rejects.toBe(killed);
+  expect(order.filter((name) => name !== 'lost')).toEqual(['b']);
+  finish();
+  await Promise.all([long, short]);
+  expect(order.slice(-2)).toEqual(['long', 'a2']);
+});
+
+function throwing(error) {
+  throw error;
+}

@@ -23,16 +23,17 @@ test('joins, views, unions, windows and searches read only what they need', asyn
 
 /** A command's reply, and its work in request units: in all, and the most without an offer to yield. */
 async function metered(command) {
-  const stretches = new Map();
+  let stretch = 0;
   const work = { total: 0, longest: 0 };
   const { add, turn } = WorkBudget.prototype;
   WorkBudget.prototype.add = function (amount) {
     work.total += amount / 2 ** 20;
     add.call(this, amount);
-    work.longest = Math.max(work.longest, this.units - (stretches.get(this) ?? 0));
+    stretch += amount / 2 ** 20;
+    work.longest = Math.max(work.longest, stretch);
   };
   WorkBudget.prototype.turn = function () {
-    stretches.set(this, this.units);
+    stretch = 0;
     return turn.call(this);
   };
   try {
@@ -163,7 +164,7 @@ test.each([
   const { reply, total, longest } = await metered(command);
   expect(reply).toMatchObject(expected);
   expect(total).toBeGreaterThan(9);
-  expect(longest).toBeLessThan(4);
+  expect(longest).toBeLessThan(6);
 });
 
 test.each([
