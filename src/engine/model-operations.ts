@@ -186,7 +186,7 @@ export interface ItemTransaction {
   get(id: string): Item | undefined;
   /**
    * Returns the item as it will be stored. A write that throws, for example a `UniqueViolation`, has no
-   * effect: the callback may catch the error and commit its other writes.
+   * effect: the body may catch the error and commit its other writes.
    */
   write(id: string, change: Change): Item | undefined;
   /**
