@@ -90,7 +90,7 @@ export { nearestName } from './nearest-name.ts';
 export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } from './object-location.ts';
 export { sameSecret } from './same-secret.ts';
 export { ScratchBuffer } from './scratch-buffer.ts';
-export { KeyedQueue, SerialQueue } from './serial-queue.ts';
+export { SerialQueue } from './serial-queue.ts';
 export type { ClientRules, Settings } from './settings.ts';
 export { Slots } from './slots.ts';
 export { sortInTurns, sortNumberSteps, sortNumbersInTurns, sortSteps } from './sorting.ts';

@@ -10,7 +10,7 @@ import type { Doc, MaybeValue, Value } from '../bson/index.ts';
 import { Evaluation, type Expression, type Program, SUSPENDED } from './evaluation.ts';
 
 /** The work of expressions between two offers to yield. Most steps need far less. */
-export const SLICE_WORK = 4 * WORK_PER_TURN;
+const SLICE_WORK = 4 * WORK_PER_TURN;
 /** What a step costs apart from its expressions. */
 const STEP_WORK = 1_024;
 

@@ -39,7 +39,6 @@ export {
   passesInSteps,
   resumableSteps,
   resumably,
-  SLICE_WORK,
   somePass,
 } from './evaluator.ts';
 export {
