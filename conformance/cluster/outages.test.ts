@@ -62,8 +62,7 @@ afterAll(() => {
 
 describe.each(chosenOf(SET_UPS))('%s', (name) => {
   const isMongod = name === 'mongod';
-  const applies = ({ mongod, setUps }) => (isMongod ? mongod : (setUps?.includes(name) ?? true));
-  const events = chosenOf(EVENTS).filter((event) => applies(EVENTS[event]));
+  const events = chosenOf(EVENTS).filter((event) => !isMongod || EVENTS[event].mongod);
   const closers = [];
   let setUp: Awaited<ReturnType<typeof startLocalSetUp>>;
   let load: ReturnType<typeof commandsOf>;

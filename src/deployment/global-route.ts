@@ -24,6 +24,8 @@ export interface GlobalRouteOptions {
   readonly regions: () => readonly RoutedRegion[];
   /** Undefined if the region does not answer. Never rejects. */
   readonly progress: (region: string) => Promise<Progress | undefined>;
+  /** While it holds, a region that returns does not get the ports back, since that would fail requests. */
+  readonly hasClients?: () => boolean;
 }
 
 const POLL_MS = 10;
@@ -44,6 +46,8 @@ export class GlobalRoute {
   readonly #options: GlobalRouteOptions;
   readonly #listeners: (() => void)[] = [];
   #current: string | undefined;
+  /** The priorities under which the ports took their region. New ones move the ports in spite of clients. */
+  #chosenUnder: string | undefined;
   #isWatching = false;
   #isStopped = false;
 
@@ -58,7 +62,7 @@ export class GlobalRoute {
     const current = regions.find(({ name }) => name === this.#current);
     // A read region has taken no writes, or has handed them over before it lost its role.
     const isFree = !current?.isRunning || first === undefined || (first.isWriter && !current.isWriter);
-    if (isFree) this.#current = first?.name;
+    if (isFree) [this.#current, this.#chosenUnder] = [first?.name, prioritiesOf(regions)];
     if (this.#current !== regions[0]?.name && !this.#isWatching) void this.#watch();
     return this.#current;
   }
@@ -79,12 +83,14 @@ export class GlobalRoute {
   }
 
   async #watch(): Promise<void> {
-    const { runtime, regions } = this.#options;
+    const { runtime, regions, hasClients } = this.#options;
     this.#isWatching = true;
     while (!this.#isStopped && this.region() !== regions()[0]?.name) {
       const from = regions().find(({ name }) => name === this.#current);
       const to = firstOf(regions())?.name;
-      if (from !== undefined && to !== undefined && to !== from.name) await this.#handOver(from, to);
+      const stays = this.#chosenUnder === prioritiesOf(regions()) && hasClients?.() === true;
+      if (!stays && from !== undefined && to !== undefined && to !== from.name)
+        await this.#handOver(from, to);
       if (this.#current !== regions()[0]?.name) await sleep(runtime, RETRY_MS);
     }
     this.#isWatching = false;
@@ -97,7 +103,7 @@ export class GlobalRoute {
       const goal = await this.#drained(from);
       const isReached = await this.#reaches(to, goal, isLeaving ? LEAVING_LAG_MS_MAX : LAG_MS_MAX);
       if (this.#current !== from || !(isReached || isLeaving)) return;
-      this.#current = to;
+      [this.#current, this.#chosenUnder] = [to, prioritiesOf(this.#options.regions())];
       for (const listener of this.#listeners) listener();
       await sleep(runtime, NOTICE_MS);
     };
@@ -133,6 +139,10 @@ export class GlobalRoute {
 
 function firstOf(regions: readonly RoutedRegion[]): RoutedRegion | undefined {
   return regions.find(({ isRunning, isLeaving }) => isRunning && !isLeaving);
+}
+
+function prioritiesOf(regions: readonly RoutedRegion[]): string {
+  return regions.flatMap(({ name, isLeaving }) => (isLeaving ? [] : name)).join('\n');
 }
 
 /** For `GlobalRouteOptions.regions`. The account keeps its serving regions first. */

@@ -2,7 +2,6 @@
  * What happens to a cluster. An event's `strike` gets the set-up, `outlast`, which waits until every
  * client works again, and the result of its `prepare`. It returns with everything restarted. `mongod` is the
  * nearest event of a replica set. A planned event that stops no node also has the busy clients of load.mjs.
- * An event with `setUps` runs only on those.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { vi } from 'vitest';
@@ -137,7 +136,6 @@ export const EVENTS = {
     title: "A region's only node restarts",
     isPlanned: true,
     stopsNodes: () => true,
-    setUps: ['haproxy'],
     prepare: (setUp) => runAlone(setUp, setUp.nodes[0]),
     async strike(setUp, outlast) {
       const [only, other] = firstRegion(setUp);

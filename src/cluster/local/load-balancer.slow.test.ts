@@ -90,3 +90,58 @@ test('a silent node loses its clients, and another region takes the NoSQL ones u
   all[0].health = 'ready';
   expect([await ask(dial(endpoint)), await ask(moved)]).toEqual(['A', 'B']);
 });
+
+test('the global ports keep their clients when the first region returns, and follow new priorities', async () => {
+  let regions = ['A', 'B', 'C'];
+  const servers = await Promise.all(
+    regions.map((name) =>
+      listenTcp({ host: '127.0.0.1', port: 0 }, (socket) => socket.on('data', () => socket.write(name))),
+    ),
+  );
+  const all = servers.map(({ port }, at) => ({
+    region: regions[at],
+    health: 'ready',
+    isWritable: true,
+    ports: { sql: port },
+  }));
+  const alive = (name) => all.filter(({ region, health }) => region === name && health !== 'down');
+  let views = 0;
+  const nodes = {
+    all,
+    alive,
+    pick: (name) => alive(name)[0],
+    check: async () => undefined,
+    progress: async () => ({ partitions: [] }),
+    view: async () => ++views && { regions },
+  };
+  const workspace = { runtime: createNodeRuntime(), options: { flags: { start: { port: 0, apis: [] } } } };
+  const balancer = new LoadBalancer(workspace, nodes);
+  onTestFinished(() => Promise.all([balancer, ...servers].map((one) => one.close())));
+  const { port } = new URL((await balancer.open(regions, [])).endpoint);
+  const dial = () => connect(Number(port), '127.0.0.1').on('error', () => undefined);
+  const ask = (socket) =>
+    new Promise((resolve) => socket.once('data', (data) => resolve(`${data}`)).write('?'));
+  const askOnce = async () => {
+    const socket = dial();
+    return ask(socket).finally(() => socket.destroy());
+  };
+  const restartFirst = async () => {
+    expect(await askOnce()).toBe('A');
+    all[0].health = 'down';
+    const client = dial();
+    expect(await ask(client)).toBe('B');
+    all[0].health = 'ready';
+    const seen = views;
+    await expect.poll(() => views, { timeout: 5_000 }).toBeGreaterThan(seen + 1);
+    expect([await ask(client), await askOnce()]).toEqual(['B', 'B']);
+    return client;
+  };
+
+  (await restartFirst()).destroy();
+  await expect.poll(askOnce, { interval: 300, timeout: 5_000 }).toBe('A');
+
+  const client = await restartFirst();
+  regions = ['C', 'A', 'B'];
+  await once(client, 'close');
+  expect(await askOnce()).toBe('C');
+});

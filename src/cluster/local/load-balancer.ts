@@ -6,7 +6,8 @@
  * failover priority that has a ready node, and the global endpoint follows by a `GlobalRoute`.
  *
  * As with deploy/haproxy.cfg, a node that stops answering loses its connections, and other regions answer the
- * NoSQL clients of one that is down. Unlike there, the global endpoint returns to the first region.
+ * NoSQL clients of one that is down. Unlike there, the global endpoint returns to the first region
+ * by itself, once it has no clients.
  */
 import { spellingAmong } from '../../account/index.ts';
 import { isForwarded } from '../../api/protocol/index.ts';
@@ -88,6 +89,7 @@ export class LoadBalancer {
         const node = this.#foremost();
         return node && nodes.progress(node, region);
       },
+      hasClients: () => this.#global.some((listener) => listener.hasClients()),
     });
     this.#route.onHandover(() => {
       for (const listener of this.#global) listener.dropStale(REDIRECT_MS);
@@ -111,6 +113,11 @@ export class LoadBalancer {
     for (const [index, name] of names.entries())
       regions.push({ name, ...(await this.#openEndpoint(1 + index, name, () => this.#nodes.pick(name))) });
     return { ...global, regions };
+  }
+
+  /** Waits briefly until the global ports lead to the first region. A client keeps them where they are. */
+  settled(): Promise<void> {
+    return this.#route.settled();
   }
 
   /** The ports of a region's endpoint, after `open`. */

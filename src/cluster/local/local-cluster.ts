@@ -58,6 +58,7 @@ export class LocalCluster {
     await this.postgres.start(programs, (isShared ? this.etcd : this.patroniEtcd).addresses);
     await this.nodes.start(regions, this.postgres);
     await workspace.until('the nodes', () => this.isReady());
+    await this.#balancer.settled();
     return {
       ...endpoints,
       management,

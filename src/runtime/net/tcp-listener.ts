@@ -73,6 +73,7 @@ export interface TcpProxy extends TcpListener {
   dropStale(delayMs?: number): void;
   /** Drops the connections to a target that has stopped answering. */
   dropTo(port: number): void;
+  hasClients(): boolean;
 }
 
 /** Returns a promise while clients must wait, because their target may be about to change. */
@@ -149,5 +150,5 @@ export async function listenTcpProxy(
   const dropTo = (silent: number): void => {
     for (const { port, drop } of open) if (port === silent) drop();
   };
-  return { ...listener, dropStale, dropTo };
+  return { ...listener, dropStale, dropTo, hasClients: () => open.size > 0 };
 }
