@@ -90,4 +90,4 @@ export type { RemoteLog } from './remote/remote-log.ts';
 export { StandbyLog } from './remote/standby-log.ts';
 export { CopiesDifferError, openMirroredLog } from './repair/mirrored-log.ts';
 export { LogSurvey } from './repair/survey.ts';
-export { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';
+export { ChunkIndex, readEntries } from './shared-chunks.ts';

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { expect, test } from 'vitest';
-import { ChunkIndex, hashChunksAhead, readEntries } from './shared-chunks.ts';
+import { ChunkIndex, readEntries } from './shared-chunks.ts';
 
 const SIZE = 150_000;
 const noise = (seed, outputLength) => createHash('shake128', { outputLength }).update(`${seed}`).digest();
@@ -44,7 +44,7 @@ test('a body that was hashed in steps shares chunks, although its end has change
   const [index, stored] = [new ChunkIndex(), []];
   for (const lsn of [1, 2, 3]) {
     const body = noise(0, 3 << 20).fill(lsn, 1e6, 1e6 + 1);
-    if (lsn > 1) expect([...hashChunksAhead(body)].length).toBeGreaterThan(100);
+    if (lsn > 1) expect([...index.hashAhead(body)].length).toBeGreaterThan(100);
     const entry = Buffer.concat([Buffer.alloc(lsn, 2), body.fill(lsn, body.length - 50), Buffer.of(7)]);
     stored.push(index.encode(1, 1, lsn, entry, [body]));
     const [read] = await readEntries({ read: async (_, from) => stored.slice(from - 1) }, 1, lsn, 1);

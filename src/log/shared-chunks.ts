@@ -36,11 +36,24 @@ const GEAR = Int32Array.from({ length: 256 }, (_, byte) => hash('sha256', `${byt
 /** Where the recent chunks of a shard's partitions are stored. */
 export class ChunkIndex {
   readonly #spans = new WeightedCache<string, Span>(memoryCap('sharedChunks'));
+  /** What `hashAhead` has left for `encode`, by body. */
+  readonly #ahead = new WeakMap<Uint8Array, readonly HashedChunk[]>();
+
+  /** Does most of the work of `encode` for an entry that will contain `body`, if that is large. */
+  *hashAhead(body: Uint8Array): Steps<void> {
+    if (body.length < CHUNKS_PER_ENTRY * CHUNK_BYTES.max) return;
+    const chunks: HashedChunk[] = [];
+    for (const chunk of split(body.subarray(0, -BODY_TAIL_BYTES), CHUNK_BYTES.max)) {
+      chunks.push(chunk);
+      yield;
+    }
+    this.#ahead.set(body, chunks);
+  }
 
   /**
    * The bytes to append for `entry` at `lsn`; `entry` itself if it shares nothing. They refer to no entry
    * before `firstLsn`. The caller must never trim the log between `firstLsn` and `lsn`. `bodies` are parts
-   * of the entry, in order, for which `hashChunksAhead` may have run.
+   * of the entry, in order, for which `hashAhead` may have run.
    */
   encode(
     partition: PartitionNumber,
@@ -49,7 +62,7 @@ export class ChunkIndex {
     entry: Uint8Array,
     bodies: readonly Uint8Array[] = [],
   ): Uint8Array {
-    const chunks = chunksOf(asBuffer(entry), bodies).map(({ bytes, digest }): Chunk => {
+    const chunks = this.#chunksOf(asBuffer(entry), bodies).map(({ bytes, digest }): Chunk => {
       const key = `${partition} ${digest}`;
       const known = this.#spans.get(key);
       return {
@@ -81,6 +94,24 @@ export class ChunkIndex {
         .uint(span.length);
     return Buffer.concat([head.take(), ...own]);
   }
+
+  #chunksOf(entry: Buffer, bodies: readonly Uint8Array[]): HashedChunk[] {
+    const wanted = 2 ** Math.floor(Math.log2(entry.length / CHUNKS_PER_ENTRY));
+    const mean = Math.min(CHUNK_BYTES.max, Math.max(CHUNK_BYTES.min, wanted));
+    let chunks: HashedChunk[] = [];
+    let done = 0;
+    for (const body of bodies) {
+      const known = this.#ahead.get(body);
+      if (known === undefined) continue;
+      this.#ahead.delete(body);
+      const length = body.length - BODY_TAIL_BYTES;
+      const from = entry.indexOf(body.subarray(length), done + length) - length;
+      if (from < done || entry.compare(body, 0, length, from, from + length) !== 0) continue;
+      chunks = [...chunks, ...split(entry.subarray(done, from), mean), ...known];
+      done = from + length;
+    }
+    return [...chunks, ...split(entry.subarray(done), mean)];
+  }
 }
 
 interface HashedChunk {
@@ -90,36 +121,6 @@ interface HashedChunk {
 
 /** The end of a body has its system properties, which identify it, and may change until it is logged. */
 const BODY_TAIL_BYTES = 256;
-const hashedAhead = new WeakMap<Uint8Array, readonly HashedChunk[]>();
-
-/** Does most of the work of `ChunkIndex.encode` for an entry that will contain `body`, if that is large. */
-export function* hashChunksAhead(body: Uint8Array): Steps<void> {
-  if (body.length < CHUNKS_PER_ENTRY * CHUNK_BYTES.max) return;
-  const chunks: HashedChunk[] = [];
-  for (const chunk of split(body.subarray(0, -BODY_TAIL_BYTES), CHUNK_BYTES.max)) {
-    chunks.push(chunk);
-    yield;
-  }
-  hashedAhead.set(body, chunks);
-}
-
-function chunksOf(entry: Buffer, bodies: readonly Uint8Array[]): HashedChunk[] {
-  const wanted = 2 ** Math.floor(Math.log2(entry.length / CHUNKS_PER_ENTRY));
-  const mean = Math.min(CHUNK_BYTES.max, Math.max(CHUNK_BYTES.min, wanted));
-  let chunks: HashedChunk[] = [];
-  let done = 0;
-  for (const body of bodies) {
-    const known = hashedAhead.get(body);
-    if (known === undefined) continue;
-    hashedAhead.delete(body);
-    const length = body.length - BODY_TAIL_BYTES;
-    const from = entry.indexOf(body.subarray(length), done + length) - length;
-    if (from < done || entry.compare(body, 0, length, from, from + length) !== 0) continue;
-    chunks = [...chunks, ...split(entry.subarray(done, from), mean), ...known];
-    done = from + length;
-  }
-  return [...chunks, ...split(entry.subarray(done), mean)];
-}
 
 /** The content chooses the boundaries, so an insertion changes only the chunks around it. */
 function* split(whole: Uint8Array, mean: number): Generator<HashedChunk> {

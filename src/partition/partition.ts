@@ -63,6 +63,7 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
   readonly #retries: RetryTable;
   readonly prepared: PreparedParts;
   readonly replay: ReplayRules;
+  readonly arrivals = new Set<Promise<void>>();
   damage: DatabaseError | undefined;
   readonly #deletedSpans = new DeletedSpans();
   readonly #recent = new RecentChanges();

@@ -65,14 +65,23 @@ export class Activity<Operation extends Counted> {
     this.#lastId = lastId;
   }
 
-  /** Returns the operation's id. */
-  begin(operation: Operation, isWrite: boolean): number {
+  /** Counts and lists the operation. Returns its id, which is `wanted` if that is free. */
+  begin(operation: Operation, isWrite: boolean, wanted?: number): number {
     const kind = kindOf(operation);
     const statements = operation.body.get(STATEMENTS[kind] ?? '');
     this.counters[kind] += Array.isArray(statements) ? statements.length : 1;
-    this.#lastId = (this.#lastId % OPID_MAX) + 1;
-    this.running.set(this.#lastId, { operation, isWrite });
-    return this.#lastId;
+    return this.list(operation, isWrite, wanted);
+  }
+
+  /** As `begin`, for an operation that another region counts. */
+  list(operation: Operation, isWrite: boolean, wanted?: number): number {
+    let id = wanted;
+    while (id === undefined || this.running.has(id)) {
+      this.#lastId = (this.#lastId % OPID_MAX) + 1;
+      id = this.#lastId;
+    }
+    this.running.set(id, { operation, isWrite });
+    return id;
   }
 
   forgetDropped({ catalog }: Counted['services']): void {

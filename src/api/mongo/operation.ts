@@ -217,6 +217,8 @@ export class Operation extends Fields {
   isUnconfirmed = false;
   /** For the first statement of a transaction: the collection whose decider it has come to. */
   anchor: ContainerPath | undefined;
+  /** Its `opid` in the region that has forwarded it. */
+  forwardedId: number | undefined;
   /** The command as it came from the wire, if it did. */
   payload: Buffer | undefined;
   transaction: OpenTransaction | undefined;

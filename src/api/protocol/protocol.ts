@@ -169,7 +169,7 @@ interface ApiBase {
   runStatement(statement: Statement): Promise<StatementResult>;
   /** Moves its clients' state to other nodes, before the clients are released. The API serves on. */
   handOver?(): Promise<void>;
-  /** Answers a message of the same API on another node; see `ApiNodes.call` and `sendToShard`. */
+  /** Answers a message of the same API on another node; see `ApiNodes.call` and `RequestForwarder.offer`. */
   answerNode?(message: unknown): Promise<unknown>;
   /** Runs a request that the same API in another region has given to its `forwarder`; see its `listen`. */
   serveForwarded(message: unknown, lacking: readonly Position[]): Promise<Served>;

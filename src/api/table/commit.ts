@@ -85,13 +85,13 @@ export function commitWrites(
   const commitOwn = (): Promise<Committed> => {
     noteDecided(engine.region);
     // An insert needs one round trip anyway, and its answer would bring the entity back.
-    if (commit.writes.every(({ kind }) => kind === 'insert') || forwarder?.travels(scope) !== true)
-      return commitHere(context, commit, scope, onWrite);
-    return forwarder
-      .sendToShard<Answer>('table', scope, plain(commit))
-      .then((answer) =>
-        answer ? committedOf(answer, onWrite) : commitHere(context, commit, scope, onWrite),
-      );
+    const messageOf = () =>
+      commit.writes.every(({ kind }) => kind === 'insert') ? undefined : plain(commit);
+    const finish = (answer?: Answer): Committed | Promise<Committed> =>
+      answer ? committedOf(answer, onWrite) : commitHere(context, commit, scope, onWrite);
+    return (
+      forwarder?.offer<Answer>('table', () => scope, messageOf)?.then(finish) ?? Promise.resolve(finish())
+    );
   };
   if (forwarder?.isNeeded(scope) !== true) return commitOwn();
   let decider = '';

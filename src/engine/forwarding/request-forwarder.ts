@@ -68,7 +68,7 @@ export interface Served {
   readonly places: readonly Place[];
 }
 
-/** A message of `sendToShard`, for the API of that name. */
+/** A message of `offer`, for the API of that name. */
 export interface ShardMessage {
   readonly api: string;
   readonly message: unknown;
@@ -97,7 +97,7 @@ const WAITING_MAX = 16_384;
 const EXPECTED_WAIT_MS = 50;
 /** The cluster version from which a receiver knows `expected`. */
 const EXPECTED_VERSION = 4;
-/** The cluster version from which a shard's leader takes the messages of `sendToShard`. */
+/** The cluster version from which a shard's leader takes the messages of `offer`. */
 const SHARD_VERSION = 4;
 /** The name under which a shard listens for those. */
 export const SHARD_API = 'shard';
@@ -238,28 +238,30 @@ export class RequestForwarder {
     }
   }
 
-  /** False if `travels` holds for no partition. */
-  get mayTravel(): boolean {
-    return this.#engine.account.shards !== undefined;
-  }
-
-  /** Whether a write of the logical partition should go through `sendToShard`. It may always run here. */
-  travels(place: Place): boolean {
-    const { account, region } = this.#engine;
-    const container = this.mayTravel ? this.#shards.containerAt(place.path) : undefined;
-    if (container === undefined) return false;
-    const shard = shardFor(container, place);
-    if (this.#leads(shard) || clusterVersionOf(account) < SHARD_VERSION) return false;
-    return regionServing(account, shard, region) === region;
-  }
-
   /**
-   * The answer of the API in the process that leads the partition's shard. Undefined if the request had no
-   * effect there, and must run here. That API's engine reaches all shards, so it can follow a move.
-   * @throws DatabaseError `ServiceUnavailable` if the shard has no leader, `RequestTimeout` if the request
-   * may have had its effect.
+   * Offers a write of one logical partition as data. If another process leads its shard, this resolves with
+   * the answer of the API there, whose engine reaches all shards and so can follow a move. Undefined, at once
+   * or later, means that the write has had no effect, and that the caller must run it. Either function may
+   * withdraw the offer with undefined, and is called only if needed.
+   * @throws DatabaseError `ServiceUnavailable` if the shard has no leader, `RequestTimeout` if the write may
+   * have had its effect.
    */
-  async sendToShard<A>(api: string, place: Place, message: unknown): Promise<A | undefined> {
+  offer<A>(
+    api: string,
+    placeOf: () => Place | undefined,
+    messageOf: () => object | undefined,
+  ): Promise<A | undefined> | undefined {
+    const { account, region } = this.#engine;
+    const place = account.shards === undefined ? undefined : placeOf();
+    const container = place && this.#shards.containerAt(place.path);
+    if (place === undefined || container === undefined) return undefined;
+    const shard = shardFor(container, place);
+    if (this.#leads(shard) || clusterVersionOf(account) < SHARD_VERSION) return undefined;
+    const message = regionServing(account, shard, region) === region ? messageOf() : undefined;
+    return message && this.#sendToShard(api, place, message);
+  }
+
+  async #sendToShard<A>(api: string, place: Place, message: object): Promise<A | undefined> {
     const { forwarding, region } = this.#engine;
     const sent: ShardMessage = { api, message };
     // The router itself lets the shard wait for this process's revision.

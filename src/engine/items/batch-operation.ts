@@ -3,7 +3,7 @@
 import { asBuffer } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { etagOf, type StoredPut } from '../../partition/index.ts';
-import { type PartitionKey, type Patch, parsePatch } from '../../resource/index.ts';
+import { type PartitionKey, type Patch, parsePatch, type ReadItem } from '../../resource/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type {
   BatchOperation,
@@ -84,12 +84,7 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
       const item = readOwn(handle, partitionKey, body);
       if (idOf(item.members) === id)
         return { kind: 'write', id, decide: decideReplace(handle, item, operation) };
-      return {
-        kind: 'rename',
-        id: idOf(item.members),
-        removal: { kind: 'write', id, decide: decideDelete(operation) },
-        creation: (old) => decideRenamed(handle, item, operation, old),
-      };
+      return renameOf(handle, id, item, operation);
     }
     case 'patch': {
       const patch = parsePatch(parseJson(operation.body), handle.keyPaths);
@@ -101,6 +96,21 @@ function prepareOne({ handle, partitionKey, items }: Scope, operation: BatchOper
     case 'read':
       return { kind: 'read', id: operation.id, ifNoneMatch: operation.ifNoneMatch };
   }
+}
+
+/** A replace of the item `id` by one with another id. */
+export function renameOf(
+  handle: ContainerHandle,
+  id: string,
+  item: ReadItem,
+  conditions: Preconditions & IndexingChoice,
+): Prepared {
+  return {
+    kind: 'rename',
+    id: idOf(item.members),
+    removal: { kind: 'write', id, decide: decideDelete(conditions) },
+    creation: (old) => decideRenamed(handle, item, conditions, old),
+  };
 }
 
 /** The result of a write. `put` is the item's new version; undefined after a delete. */

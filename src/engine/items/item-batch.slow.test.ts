@@ -270,6 +270,16 @@ describe('a batch that patches a large item again and again', () => {
     );
   });
 
+  test("first lets the item merge another region's writes that have arrived", async () => {
+    await b.pull(a);
+    for (const _ of [1, 2, 3]) await b.items.batch({ path: PATH, partitionKey: ['p'], operations: [patch] });
+    const pulling = a.pull(b);
+    while (a.host.numbers().every((number) => a.host.get(number).arrivals.size === 0))
+      await new Promise(deployment.runtime.soon);
+    const [{ results }] = await Promise.all([run(patch), pulling]);
+    expect(JSON.parse(results[0].body).n).toBe(4);
+  });
+
   test('is retried when another write changes an item that it read', async () => {
     const upsert: BatchOperation = { kind: 'upsert', body: text({ id: 'x', pk: 'p', n: 100 }) };
     await Promise.all([run(...patches), meanwhile(() => run(upsert))]);

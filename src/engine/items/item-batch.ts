@@ -1,10 +1,15 @@
-import type { Directory, PartitionRecord } from '../../account/index.ts';
+import type { PartitionRecord } from '../../account/index.ts';
 import { assert, type Steps } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { itemKey, type StoredPut, type Transaction, type TransactionOutcome } from '../../partition/index.ts';
+import {
+  epkOf,
+  itemKey,
+  type StoredPut,
+  type Transaction,
+  type TransactionOutcome,
+} from '../../partition/index.ts';
 import { effectivePartitionKey, requireKey, withVersionOf } from '../../resource/index.ts';
 import { type ContainerHandle, partitionFor } from '../catalog/container-handle.ts';
-import type { Containers } from '../catalog/containers.ts';
 import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type {
@@ -49,16 +54,13 @@ interface ItemAccess extends PatchDecider {
 }
 
 interface BatchOptions {
-  readonly directory: Directory;
-  readonly containers: Containers;
   readonly items: ItemAccess;
 }
 
 /** A batch whose partition is open. */
 interface Batch {
-  readonly request: BatchRequest;
+  readonly request: Omit<BatchRequest, 'operations'>;
   readonly place: ItemLocation;
-  readonly epk: string;
   readonly prepared: readonly Prepared[];
   readonly head: (charge: number) => ResultHead;
   /** The item that each operation has sent. */
@@ -91,31 +93,31 @@ const LARGE_BODY_BYTES = 8 << 10;
  * @throws DatabaseError for a fault of the whole request: a missing partition key, a region that takes no
  * writes, or a session token that cannot be satisfied.
  */
-export function runBatch(
-  options: BatchOptions,
-  request: BatchRequest,
-  isPatch = false,
-): Promise<BatchResult> {
-  return throughSplits(() => runOnce(options, request, isPatch));
+export function runBatch(options: BatchOptions, request: BatchRequest): Promise<BatchResult> {
+  return throughSplits(() => runOnce(options, request));
 }
 
-/** Runs a single write that needs a transaction: a replace that changes the id, or a patch that yields. */
+/** Runs a single write that needs a transaction: a replace that changes the id, or a patch that may yield. */
 export async function runAlone(
-  options: BatchOptions,
+  writes: YieldingWrites,
+  place: ItemLocation,
   target: ItemTarget,
-  kind: 'replace' | 'patch',
-  body: Buffer,
+  operation: Prepared,
+  sent?: Buffer,
 ): Promise<ItemResult> {
-  const request = { ...target, operations: [{ ...target, kind, body }] };
-  const { results, isCommitted: _, ...head } = await runBatch(options, request, kind === 'patch');
+  const { partition } = place;
+  const sinceMs = target.requestedAtMs ?? writes.options.runtime.monotonicMs();
+  if (partition.applied.isUnfinished) await partition.applied.unfinished;
+  const isPatch = operation.kind === 'write';
+  const batch = { request: target, place, prepared: [operation], sent: isPatch ? [] : [sent], isPatch };
+  const { results, isCommitted: _, ...head } = await runOpened(writes, batch, sinceMs);
   const [result] = results;
   assert(typeof result === 'object', 'a single operation depends on no other');
   if ('error' in result) throw ResultError.withHead(result.error, head);
   return Object.assign({}, head, result);
 }
 
-async function runOnce(options: BatchOptions, request: BatchRequest, isPatch: boolean): Promise<BatchResult> {
-  const { directory, containers, items } = options;
+async function runOnce({ items }: BatchOptions, request: BatchRequest): Promise<BatchResult> {
   const writes = items.yieldingWrites;
   const handle = items.owner(request.path, request);
   const definition = handle.record.definition.partitionKey;
@@ -130,10 +132,21 @@ async function runOnce(options: BatchOptions, request: BatchRequest, isPatch: bo
     prepared.push(prepareOperation({ handle, partitionKey, items }, operation));
   }
   const place = await items.openForTransaction(handle, record, epk, request);
-  const { partition } = place;
-  const sent = isPatch ? [] : request.operations.map((one) => ('body' in one ? one.body : undefined));
+  const sent = request.operations.map((one) => ('body' in one ? one.body : undefined));
+  return runOpened(writes, { request, place, prepared, sent, isPatch: false }, sinceMs);
+}
+
+function runOpened(
+  writes: YieldingWrites,
+  given: Omit<Batch, 'head'>,
+  sinceMs: number,
+): Promise<BatchResult> {
+  const { directory, containers } = writes.options;
+  const { request, place, sent } = given;
+  const { handle, record, partition } = place;
   const head = (charge: number) => headOf(directory.state, handle, record, partition, charge);
-  const batch: Batch = { request, place, epk, prepared, head, sent, isPatch };
+  const batch: Batch = { head, ...given };
+  const partitionKey = requireKey(handle.record.definition.partitionKey, request.partitionKey);
   const scope = { path: request.path, partitionKey };
   return writes.contention.repeat(
     { scope, sinceMs, check: () => writes.demandInTime(sinceMs) },
@@ -158,7 +171,7 @@ async function attemptBatch(
 ): Promise<BatchResult> {
   const { request, place, prepared, head } = batch;
   const { handle, partition } = place;
-  const transaction = partition.writes.begin(batch.epk);
+  const transaction = partition.writes.begin(epkOf(place.key));
   transaction.decision = request.decision;
   transaction.isExplicit = !batch.isPatch;
   const [room, allEdits, done] = [new ResponseBudget(), new BatchEdits(), [] as Success[]];

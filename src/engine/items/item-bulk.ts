@@ -18,7 +18,6 @@ import { throughSplits } from '../catalog/region-partitions.ts';
 import { headOf } from '../consistency/request-gate.ts';
 import type { BulkRequest, BulkResult, BulkWrite, BulkWriteResult } from '../messages.ts';
 import { refusalCharge, roundCharge } from '../requests/charge.ts';
-import { isUncommitted } from '../requests/uncommitted.ts';
 import { prepareOperation, successOf } from './batch-operation.ts';
 import type { ItemLocation } from './item-decision.ts';
 import type { ItemOperations } from './item-operations.ts';
@@ -141,11 +140,13 @@ class BulkRun {
     const oldBytes = visible?.body.length ?? 0;
     block.bytes += oldBytes + ('body' in write ? write.body.length : 0);
     try {
-      const decision = prepared.decide(visible);
+      const step = prepared.patch?.steps(visible).next();
+      // A block cannot yield.
+      if (step?.done === false) return 'deferred';
+      const decision = step?.value ?? prepared.decide(visible);
       const success = successOf(handle, decision, visible, transaction.write(key, decision.intent));
       return write.kind === 'patch' ? this.#room.forPatch(success) : success;
     } catch (error) {
-      if (isUncommitted(error)) return 'deferred';
       if (error instanceof DatabaseError) return { error };
       throw error;
     }

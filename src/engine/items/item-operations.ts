@@ -56,9 +56,9 @@ import type {
 } from '../messages.ts';
 import { LOOKUP_CHARGE, readCharge, refusalCharge } from '../requests/charge.ts';
 import { ResultError } from '../requests/result-error.ts';
-import { isUncommitted } from '../requests/uncommitted.ts';
 import { YieldingWrites } from '../writes/yielding-writes.ts';
 import { withinTimeout } from './backpressure-wait.ts';
+import { type Prepared, renameOf } from './batch-operation.ts';
 import { runAlone } from './item-batch.ts';
 import { commitOnce, type DecideIn, type Repeatable } from './item-commit.ts';
 import {
@@ -232,7 +232,7 @@ export class ItemOperations {
     const id = idIn(place.key);
     // A replace that changes the id deletes the old item and creates the new one.
     if (idOf(item.members) !== id)
-      return runAlone({ ...this.#options, items: this }, { ...target, id }, 'replace', body);
+      return this.#transact(place, target, renameOf(handle, id, item, target), body);
     return this.#commit(place, decideReplace(handle, item, target), { requestId: target.requestId, body });
   }
 
@@ -240,12 +240,12 @@ export class ItemOperations {
     const { handle, record, key } = this.#locate(target);
     const patch = parsePatch(parseJson(body), handle.keyPaths);
     const place = await this.#openTarget(handle, record, key, target);
-    return this.#commit(place, this.decidePatch(handle, patch, target).decide, target).catch(
-      (error: unknown) => {
-        if (!isUncommitted(error)) throw error;
-        return runAlone({ ...this.#options, items: this }, { ...target, id: idIn(place.key) }, 'patch', body);
-      },
-    );
+    const decision = this.decidePatch(handle, patch, target);
+    const { decide } = decision;
+    const { partition } = place;
+    if (!partition.isEnded && decision.isShort(partition.lookup(place.key)?.visible))
+      return this.#commit(place, decide, target);
+    return this.#transact(place, target, { kind: 'write', id: idIn(place.key), decide, patch: decision });
   }
 
   decidePatch(handle: ContainerHandle, patch: Patch, target: Preconditions & IndexingChoice): PatchDecision {
@@ -320,6 +320,18 @@ export class ItemOperations {
         headOf(this.#options.directory.state, handle, record, partition, refusalCharge(error)),
       );
     }
+  }
+
+  #transact(
+    place: ItemLocation,
+    target: ItemTarget,
+    operation: Prepared,
+    sent?: Buffer,
+  ): Promise<ItemResult> {
+    return runAlone(this.yieldingWrites, place, target, operation, sent).catch(async (error: unknown) => {
+      if (!isGone(error)) throw error;
+      return this.#transact(await this.#follow(place), target, operation, sent);
+    });
   }
 
   /** The item's new location after its partition was split. */

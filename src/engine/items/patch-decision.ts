@@ -1,6 +1,7 @@
 /** Decides a patch: at once, or in steps for a large item or a slow condition. */
 import {
   asBuffer,
+  finish,
   type JsonObject,
   parseExact,
   parseSteps,
@@ -29,7 +30,6 @@ import type { Runtime } from '../../runtime/index.ts';
 import { beginEnvironment, matchesCondition } from '../../sql/index.ts';
 import type { ContainerHandle } from '../catalog/container-handle.ts';
 import type { IndexingChoice, Preconditions } from '../messages.ts';
-import { MISPLACED } from '../requests/uncommitted.ts';
 import {
   checkMatch,
   type Decide,
@@ -75,16 +75,13 @@ export class PatchDecision {
     this.#runtime = runtime;
   }
 
-  /** @throws MISPLACED if the decision takes `steps`. */
-  readonly decide: Decide = (visible) => {
-    const current = requireVisible(visible);
-    checkMatch(current, this.#conditions);
-    if (current.body.length >= LARGE_PATCHED_BYTES) throw MISPLACED;
-    const text = asBuffer(current.body).toString();
-    const holds = this.#holds(() => parseWithLongs(text) as JsonObject);
-    if (typeof holds !== 'boolean') throw MISPLACED;
-    return this.#decideSmall(current, text, holds);
-  };
+  /** Whether `decide` takes so little time that it need not yield. A condition may take any time. */
+  isShort(visible: StoredPut | undefined): boolean {
+    return this.#patch.condition === undefined && (visible?.body.length ?? 0) < LARGE_PATCHED_BYTES;
+  }
+
+  /** `steps` at once. */
+  readonly decide: Decide = (visible) => finish(this.steps(visible));
 
   /**
    * `isUnseen`: only a further patch with the same `carried` will read the result. The decision may then keep

@@ -56,6 +56,7 @@ export class Contender {
   readonly options: ContenderOptions;
   readonly #queues: Queues;
   #losses = 0;
+  #hasGivenWay = false;
   #work = 0;
   #allowance = ALLOWANCES[0] as number;
   #places: readonly Place[] | undefined;
@@ -128,6 +129,19 @@ export class Contender {
     if (this.#places.every(({ before }) => before === undefined)) return true;
     this.#turn = this.#assumeLeft(this.#places);
     return false;
+  }
+
+  /**
+   * Lets the merges of other regions' writes go first, once. They cost more than the writes, so replication
+   * would otherwise fall ever further behind. If it gives way, its next attempt waits.
+   */
+  givesWayTo(arrivals: readonly Promise<void>[]): boolean {
+    if (this.#hasGivenWay || arrivals.length === 0) return false;
+    this.#hasGivenWay = true;
+    this.#turn = Promise.all(arrivals).then(() => {
+      this.#turn = undefined;
+    });
+    return true;
   }
 
   /** Resolves when the writes ahead of it have ended. Undefined if it has nothing to wait for. */

@@ -89,7 +89,8 @@ export class StepRun {
     const large = this.#used().filter(({ found }) => (found?.body.length ?? 0) >= QUEUED_BYTES_MIN);
     if (
       !contender.join(large.map(({ id }) => id)) ||
-      !contender.passes(() => this.#used().map(({ id }) => id))
+      !contender.passes(() => this.#used().map(({ id }) => id)) ||
+      (large.length > 0 && contender.givesWayTo(physical.flatMap(({ partition }) => [...partition.arrivals])))
     )
       throw OVERTAKEN;
     const leaveMs = mayLeave ? runtime.monotonicMs() + operationTimeoutMs / 4 : Infinity;

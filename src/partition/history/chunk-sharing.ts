@@ -2,7 +2,7 @@
  * Decides which entries of a partition share chunks with earlier ones (decision 200). A log is trimmed only
  * to a checkpoint, so no entry may refer across the position of one.
  */
-import { WeightedCache } from '../../base/index.ts';
+import { type Steps, WeightedCache } from '../../base/index.ts';
 import type { ChunkIndex, Lsn, PartitionNumber } from '../../log/index.ts';
 import type { Put } from '../../merge/index.ts';
 import { decodeEntry, type Entry } from '../codec/entry.ts';
@@ -29,6 +29,11 @@ export class ChunkSharing {
   constructor(number: PartitionNumber, index: ChunkIndex | undefined) {
     this.#number = number;
     this.#index = index;
+  }
+
+  /** Spreads the work that `encode` will have with a large body. */
+  *hashAhead(body: Uint8Array): Steps<void> {
+    if (this.#index !== undefined) yield* this.#index.hashAhead(body);
   }
 
   /** The bytes to append after `tail`, which is an LSN of the partition's own log. */

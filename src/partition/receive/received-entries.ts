@@ -1,5 +1,4 @@
 import { LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
-import { hashChunksAhead } from '../../log/index.ts';
 import { type ItemState, isLargeBody } from '../../merge/index.ts';
 import { type Change, type Entry, entrySteps, peekChangeCount, peekDot } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
@@ -32,15 +31,22 @@ export class ReceivedEntries {
     const { scheduler, longCommitChanges } = partition.sequencer.options;
     const isLong = entries.some((entry) => peekChangeCount(entry) >= longCommitChanges);
     const nextTurn = isLong ? scheduler.beginBlocking() : turn;
-    for (const _ of this.#steps(partition, entries)) {
-      await nextTurn();
-      if (partition.applied.isUnfinished) await partition.applied.unfinished;
-      partition.demandOpen();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    partition.arrivals.add(promise);
+    try {
+      for (const _ of this.#steps(partition, entries)) {
+        await nextTurn();
+        if (partition.applied.isUnfinished) await partition.applied.unfinished;
+        partition.demandOpen();
+      }
+    } finally {
+      partition.arrivals.delete(promise);
+      resolve();
     }
   }
 
   *#steps(partition: Receiver, entries: readonly Uint8Array[]): Steps<void> {
-    const { applied, items } = partition;
+    const { applied, items, writes } = partition;
     const merges = new LargeMerges(items.pin());
     this.#merges.push(merges);
     const changesByKey = new Map<ItemKey, Change[]>();
@@ -49,7 +55,7 @@ export class ReceivedEntries {
       if (applied.vector.covers(peekDot(bytes))) continue;
       const entry = yield* entrySteps(bytes);
       this.decoded.set(bytes, entry);
-      if (entry.retry !== undefined) yield* hashChunksAhead(entry.retry.result);
+      if (entry.retry !== undefined) yield* writes.chunks.hashAhead(entry.retry.result);
       for (const [at, change] of entry.changes.entries()) {
         const { itemKey, operation } = change;
         if (at % LOOKUPS_PER_STEP === 0) yield;
@@ -64,7 +70,7 @@ export class ReceivedEntries {
         items.unique?.valuesOf(itemKey, operation.body);
         if (old?.visible === undefined) continue;
         items.unique?.valuesOf(itemKey, old.visible.body);
-        yield* hashChunksAhead(operation.body);
+        yield* writes.chunks.hashAhead(operation.body);
       }
     }
     yield;

@@ -195,6 +195,10 @@ export class LocalWrites implements TransactionHost {
     return sequencer.append(expectedTail, [entry.bytes], sequencer.applied.lsn, [entry]);
   }
 
+  get chunks(): TransactionHost['chunks'] {
+    return this.#sequencer.options.history.log.chunks;
+  }
+
   get longCommitChanges(): number {
     return this.#sequencer.options.longCommitChanges;
   }

@@ -1,10 +1,16 @@
 import { LARGE_TEXT_BYTES, type Steps } from '../../base/index.ts';
-import { hashChunksAhead } from '../../log/index.ts';
 import { compareAhead, hashAhead } from '../../merge/index.ts';
 import type { ItemKey } from '../codec/item-key.ts';
+import type { ChunkSharing } from '../history/chunk-sharing.ts';
 import type { UniqueIndex } from '../unique/unique-index.ts';
 import type { Touched } from './item-draft.ts';
 import type { ReplayRules } from './replay-rules.ts';
+
+interface Planner {
+  readonly replay: ReplayRules;
+  readonly unique: UniqueIndex | undefined;
+  readonly chunks: Pick<ChunkSharing, 'hashAhead'>;
+}
 
 /** A transaction that replaces fewer bytes compares them in its commit. */
 const COMPARED_AT_ONCE_BYTES = LARGE_TEXT_BYTES / 4;
@@ -15,7 +21,7 @@ const COMPARED_AT_ONCE_BYTES = LARGE_TEXT_BYTES / 4;
  */
 export function* planAhead(
   items: ReadonlyMap<ItemKey, Touched>,
-  { replay, unique }: { readonly replay: ReplayRules; readonly unique: UniqueIndex | undefined },
+  { replay, unique, chunks }: Planner,
 ): Steps<void> {
   let bytes = 0;
   for (const [key, touched] of items) {
@@ -29,6 +35,6 @@ export function* planAhead(
     if (update !== undefined && (history !== undefined || replay.isOn()))
       touched.ahead = yield* hashAhead(initial.body, update.program);
     else if (history?.steps.length) touched.ahead = yield* compareAhead(initial.body, shown.body);
-    yield* hashChunksAhead(shown.body);
+    yield* chunks.hashAhead(shown.body);
   }
 }

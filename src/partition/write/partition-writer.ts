@@ -24,6 +24,7 @@ export interface PartitionWriter extends PartitionReader {
     LocalWrites,
     | 'begin'
     | 'follow'
+    | 'chunks'
     | 'commitPoint'
     | 'admit'
     | 'headOf'
@@ -35,4 +36,6 @@ export interface PartitionWriter extends PartitionReader {
     | 'deleteHidden'
   >;
   readonly sequencer: Sequencer;
+  /** One for each batch of other regions' large entries that is being merged. They never reject. */
+  readonly arrivals: Set<Promise<void>>;
 }

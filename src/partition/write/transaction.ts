@@ -20,13 +20,14 @@
 import { asBuffer, assert, finish, StepCounter, type Steps, WORK_PER_TURN } from '../../base/index.ts';
 import type { Dot } from '../../causality/index.ts';
 import { DatabaseError, HIDDEN_ID, UniqueViolation } from '../../errors/index.ts';
-import { ENTRY_BYTES_MAX, hashChunksAhead, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
+import { ENTRY_BYTES_MAX, LARGE_ENTRY_BYTES_MAX, type Lsn } from '../../log/index.ts';
 import { etagOf, type Incarnation, isUnmarked, marksOf, type StoredPut } from '../../merge/index.ts';
 import { type EffectivePartitionKey, hasInitialValue, joinedEdits } from '../../resource/index.ts';
 import type { Pins } from '../cache/pinned-items.ts';
 import { candidateOf, type HeldItem } from '../codec/held-item.ts';
 import { epkOf, type ItemKey, idIn } from '../codec/item-key.ts';
 import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
+import type { ChunkSharing } from '../history/chunk-sharing.ts';
 import type { TransactionOverlay } from '../read/transaction-overlays.ts';
 import type { KeyDeletions } from '../state/key-deletions.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
@@ -68,6 +69,7 @@ export interface TransactionHost {
   readonly deletions: Pick<KeyDeletions, 'hides'>;
   commitPoint(): CommitPoint;
   readonly replay: ReplayRules;
+  readonly chunks: Pick<ChunkSharing, 'hashAhead'>;
   /** Reserves a new item's number. The commit keeps it, because a script may store the rid elsewhere. */
   takeNumber(): Incarnation;
   settled(lsn: Lsn): Promise<void> | undefined;
@@ -306,7 +308,7 @@ export class Transaction {
   /** Does the commit's work on large items in advance. */
   *lookAhead(): Steps<void> {
     yield* planAhead(this.#touched, this.#host);
-    if (this.retry !== undefined) yield* hashChunksAhead(this.retry.result);
+    if (this.retry !== undefined) yield* this.#host.chunks.hashAhead(this.retry.result);
   }
 
   /**

@@ -115,16 +115,18 @@ function runInRegion(
 ): Promise<Response> {
   const { forwarder } = node.context;
   const { request, statements } = bound;
-  const place = forwarder?.mayTravel ? writtenPlaceOf(request, statements) : undefined;
-  if (place === undefined || forwarder?.travels(place) !== true) return runHere(bound);
-  if (quorumSizeOf(request) > 1) message.onForward?.();
-  const write: PartitionWrite = {
-    message: messageOf(node, message, bound),
-    schemaVersion: node.catalog.version,
-    tick: node.tick(),
-    isForwarded,
+  const writeOf = (): PartitionWrite => {
+    if (quorumSizeOf(request) > 1) message.onForward?.();
+    const schemaVersion = node.catalog.version;
+    return { message: messageOf(node, message, bound), schemaVersion, tick: node.tick(), isForwarded };
   };
-  return forwarder.sendToShard<WriteAnswer>('cassandra', place, write).then(
+  const taken = forwarder?.offer<WriteAnswer>(
+    'cassandra',
+    () => writtenPlaceOf(request, statements),
+    writeOf,
+  );
+  if (taken === undefined) return runHere(bound);
+  return taken.then(
     (answered) => {
       if (answered === undefined) return runHere(bound);
       const [{ answer, lastTick, key }, table] = [answered, statements[0]?.plan.table];

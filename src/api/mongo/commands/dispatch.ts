@@ -137,7 +137,7 @@ export async function dispatch(
     // Keep unauthenticated commands out of `currentOp`: they include the SASL exchange, which no other client
     // may see.
     if (access === 'open') services.activity.counters.command++;
-    else opid = services.activity.begin(operation, access === 'write');
+    else opid = services.activity.begin(operation, access === 'write', operation.forwardedId);
     if (opid !== 0) unlist = listAsRunning(operation);
     if (opid !== 0 || (body.has('lsid') && isSignedIn(services, client)))
       services.activity.sessions.note(body.get('lsid'), startedMs);

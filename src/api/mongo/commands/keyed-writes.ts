@@ -53,6 +53,9 @@ interface Answer extends Pick<Operation, 'charge'> {
 interface KeyedWrite {
   readonly collection: Collection;
   readonly place: PartitionScope;
+  readonly statement: Doc;
+  /** The statement's member that has the filter. */
+  readonly field: 'q' | 'query';
 }
 
 /** The key of the whole reply in `Operation.completed`. No statement has this position. */
@@ -70,15 +73,25 @@ export const TRAVELLING_COMMANDS: Commands = Object.fromEntries(
 function run(operation: Operation, command: Command): Doc | Promise<Doc> {
   const earlier = operation.completed?.get(WHOLE);
   if (earlier instanceof Map) return earlier;
-  const write = travellingWriteOf(operation);
-  if (write === undefined) return command.run(operation);
-  return send(operation, write).then((answer) =>
-    answer === undefined ? command.run(operation) : adopt(operation, write, answer),
+  const { forwarder, runtime } = operation.services;
+  let write: KeyedWrite | undefined;
+  let id = 0;
+  const placeOf = (): PartitionScope | undefined => {
+    write ??= keyedWriteOf(operation);
+    return write?.place;
+  };
+  const taken = forwarder?.offer<Answer>('mongo', placeOf, () => {
+    id = runtime.random();
+    return write && messageOf(operation, write, id);
+  });
+  if (taken === undefined || write === undefined) return command.run(operation);
+  const { place } = write;
+  return untilAnswered(operation, place, id, taken).then((answer) =>
+    answer === undefined ? command.run(operation) : adopt(operation, place, answer),
   );
 }
 
-/** Undefined if the command runs here. */
-function travellingWriteOf(operation: Operation): KeyedWrite | undefined {
+function keyedWriteOf(operation: Operation): KeyedWrite | undefined {
   const { services, name, body, payload, transaction, completed } = operation;
   // Both processes would have to evaluate `let`.
   if (payload === undefined || transaction !== undefined || completed?.size || body.has('let'))
@@ -94,41 +107,52 @@ function travellingWriteOf(operation: Operation): KeyedWrite | undefined {
   if (collection === undefined) return undefined;
   const { path, shardKey } = collection;
   const partitionKey = collection.partitionKeyFor(shardKey && filter.get(shardKey));
-  const place = partitionKey && { path, partitionKey };
-  if (place === undefined || services.forwarder?.travels(place) !== true) return undefined;
-  // The query also tells the profiler and `$indexStats` how the statement finds its document.
-  const query = unlessInvalid(() => queryOf(operation, field, new Fields(name, statement)));
-  return query?.plan?.key === undefined ? undefined : { collection, place };
+  return partitionKey && { collection, place: { path, partitionKey }, statement, field };
 }
 
-function send(operation: Operation, { collection, place }: KeyedWrite): Promise<Answer | undefined> {
-  const { services, client, payload, retry, decided, interruption } = operation;
-  const { runtime, forwarder, clock } = services;
-  assert(forwarder !== undefined && payload !== undefined, 'a write that travels has come from the wire');
-  const id = runtime.random();
-  const sending = forwarder.sendToShard<Answer>('mongo', place, {
+/** Undefined if the statement does not find its document by the key after all. */
+function messageOf(
+  operation: Operation,
+  { collection, statement, field }: KeyedWrite,
+  id: number,
+): SentWrite | undefined {
+  const { services, name, client, payload, retry, decided } = operation;
+  assert(payload !== undefined, 'a keyed write has come from the wire');
+  // The query also tells the profiler and `$indexStats` how the statement finds its document.
+  const query = unlessInvalid(() => queryOf(operation, field, new Fields(name, statement)));
+  if (query?.plan?.key === undefined) return undefined;
+  return {
     kind: 'write',
     id,
     payload,
     etag: collection.record.etag,
     retry,
     decided,
-    time: clock.now,
-    elapsedMs: runtime.monotonicMs() - operation.arrivedMs,
+    time: services.clock.now,
+    elapsedMs: services.runtime.monotonicMs() - operation.arrivedMs,
     isForwarded: client.region !== undefined,
-  } satisfies KeyedMessage);
-  // Only the answer tells whether a killed write has taken effect.
-  return interruption.race(sending).catch(() => {
-    if (interruption.isRequested)
-      forwarder
-        .sendToShard('mongo', place, { kind: 'kill', id } satisfies KeyedMessage)
-        .catch((error: unknown) => toMongoError(error, services));
-    return sending;
+  };
+}
+
+/** Passes a `killOp` on. Only the answer tells whether the killed write has taken effect. */
+function untilAnswered(
+  { services, interruption }: Operation,
+  place: PartitionScope,
+  id: number,
+  taken: Promise<Answer | undefined>,
+): Promise<Answer | undefined> {
+  const killOf = (): KeyedMessage | undefined =>
+    interruption.isRequested ? { kind: 'kill', id } : undefined;
+  return interruption.race(taken).catch(() => {
+    services.forwarder
+      ?.offer('mongo', () => place, killOf)
+      ?.catch((error: unknown) => toMongoError(error, services));
+    return taken;
   });
 }
 
 /** Leaves the operation as the statement would have left it here. */
-function adopt(operation: Operation, { place }: KeyedWrite, answer: Answer): Doc {
+function adopt(operation: Operation, place: PartitionScope, answer: Answer): Doc {
   const { outcome, written, charge, computed, time } = answer;
   for (const one of written) operation.recordWrite(place, { charge: 0, lastTime: one.time, ...one.head });
   operation.charge += charge;

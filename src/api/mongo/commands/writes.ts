@@ -27,7 +27,7 @@ import { WRITES_AT_ONCE, WriteBatch } from '../write/write-batch.ts';
 
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
 const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
-const BLOCK_STATEMENTS = { local: 8, remote: 32 };
+const BLOCK_STATEMENTS = { shared: 8, own: 32 };
 /** In a smaller batch, guessing that upserts have no match is not worth its cost if they have one. */
 const GUESSES_MIN = 16;
 

@@ -25,6 +25,7 @@ import { noSuchTransaction } from '../session/transaction-errors.ts';
 import { mayEnd } from '../users/rights.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
 import { reasonIn } from '../write/decided-commands.ts';
+import { whileForwarded } from './forwarded-operation.ts';
 import { readPaths } from './read-paths.ts';
 import {
   answerOf,
@@ -48,6 +49,8 @@ export interface ForwardedCommand {
   readonly time?: HybridTime;
   /** See `Operation.anchor`. */
   readonly anchor?: ContainerPath | undefined;
+  /** See `Operation.forwardedId`. */
+  readonly opid?: number;
 }
 
 interface Answer extends RunAnswer {
@@ -206,17 +209,25 @@ function forward(forwarder: RequestForwarder, request: Request): Promise<Answer 
   const endMs = services.runtime.monotonicMs() + limitMs;
   const read = isStart || command.has('pipeline') ? readPaths(services.catalog, command) : [];
   const message = { ...messageOf(request), ...(advice?.decided && { anchor: advice.decided }) };
-  const sending = forwarder.send<Answer>('mongo', subject, message, {
-    timeoutMs,
-    // A pipeline or transaction must find what its client has just written. Later statements may read
-    // anything.
-    after: [...read, ...(advice?.awaited ?? [])].map((one) => ({ path: one })),
-    ...(isStart && { expected: services.catalog.list().map((one) => ({ path: one.path })) }),
-    onSend(to) {
-      if (services.runtime.monotonicMs() >= endMs) throw timeIsOver();
-      if (isStart) transactions.set(session, { ...begun, to });
-    },
-  });
+  const sending = whileForwarded(request, begun.mayHaveWritten, (opid, onSend) =>
+    forwarder.send<Answer>(
+      'mongo',
+      subject,
+      { opid, ...message },
+      {
+        timeoutMs,
+        // A pipeline or transaction must find what its client has just written. Later statements may read
+        // anything.
+        after: [...read, ...(advice?.awaited ?? [])].map((one) => ({ path: one })),
+        ...(isStart && { expected: services.catalog.list().map((one) => ({ path: one.path })) }),
+        onSend(to) {
+          if (services.runtime.monotonicMs() >= endMs) throw timeIsOver();
+          onSend(to);
+          if (isStart) transactions.set(session, { ...begun, to });
+        },
+      },
+    ),
+  );
   return (mayOnlyRead ? sending.catch(unlessUnsent) : sending).then((answer) => {
     if (isStart && answer === undefined) transactions.delete(session);
     return answer;
@@ -250,7 +261,10 @@ function continueTransaction(
   const isOwn = toNumber(command.get('txnNumber')) === known.txnNumber;
   if (isOwn && (isCommit || command.has('abortTransaction'))) known.isOpen = false;
   else if (!isRead(command)) known.mayHaveWritten = true;
-  const sending = forwarder.continueAt<Answer>(known.to, 'mongo', messageOf(request), { timeoutMs });
+  const sending = whileForwarded(request, !isRead(command), (opid, onSend) => {
+    onSend(known.to);
+    return forwarder.continueAt<Answer>(known.to, 'mongo', { opid, ...messageOf(request) }, { timeoutMs });
+  });
   if (!isCommit || known.mayHaveWritten) return sending;
   // The driver would repeat the commit for as long as the cut lasts, whereas its next attempt can read here.
   return sending.catch((error: unknown) => {
@@ -307,7 +321,7 @@ export function renewForwarded(services: Services): void {
 /** The home's side. */
 export async function serveForwarded(
   services: Services,
-  { payload, client, anchor, time = 0 }: ForwardedCommand,
+  { payload, client, anchor, opid, time = 0 }: ForwardedCommand,
   lacking: readonly Position[],
 ): Promise<Served> {
   services.clock.observe(time);
@@ -317,6 +331,7 @@ export async function serveForwarded(
     operation = begun;
     begun.lacking = lacking;
     begun.anchor = anchor;
+    begun.forwardedId = opid;
   });
   if (ROLE_ERRORS.includes(reply.get('codeName')))
     reply = errorReply(new MongoError('HostUnreachable', 'The home region is changing'), services, command);

@@ -3,8 +3,8 @@
  * (decision 132). They share one request to the engine and one log entry.
  *
  * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
- * starts once the shard has applied this one, and many share a disk sync. A shard in another process answers
- * only after its sync, so its blocks may be larger. At BoundedStaleness a block has one statement.
+ * starts once the shard has applied this one, and many share a disk sync. A block whose transaction cannot
+ * tell that moment has a sync of its own, so it may be larger. At BoundedStaleness a block has one statement.
  *
  * Each statement gets the result, the error and the retry record that it would get alone. Wherever a block
  * cannot promise that, as when it meets the record of an earlier attempt, its statements run alone.
@@ -26,8 +26,11 @@ import { asDuplicateKey } from './duplicate-key.ts';
 import { throughOverload } from './overload.ts';
 import { encodeResult, isLogged } from './retry.ts';
 
+/** Whether a block shares its disk sync with the next, or has its own. */
+type Sync = 'shared' | 'own';
+
 /** A block ends with the document that takes it past this size. */
-const BYTES_MAX = { local: 96 << 10, remote: 1 << 20 };
+const BYTES_MAX = { shared: 96 << 10, own: 1 << 20 };
 /** Each log entry of a commit names all of its other ranges. */
 const RANGES_MAX = 64;
 
@@ -55,8 +58,8 @@ export interface PointWrite<Result> {
 
 /** How the statements of one command join blocks. */
 export interface BlockRules<Result> {
-  /** By where the shard is. Other requests wait for a block, so it must be small. */
-  readonly statementsMax: { readonly local: number; readonly remote: number };
+  /** Other requests wait for a block, so it must be small. */
+  readonly statementsMax: Readonly<Record<Sync, number>>;
   /** A cheap test of whether `prepare` is likely to succeed. */
   isCandidate(statement: Doc, collection: Collection): boolean;
   /** Undefined if the statement has to run alone after all. It may also throw the statement's error. */
@@ -91,9 +94,6 @@ interface Progress<Result> {
 }
 
 const NO_PROGRESS: Progress<never> = { outcomes: [], isLast: true };
-
-/** The shards whose last block of a collection ran in another process. */
-const remoteShards = new WeakMap<Collection, Set<number>>();
 
 /** @throws DatabaseError for an invalid shard key value. */
 export function placed<Result>(
@@ -137,17 +137,16 @@ class Lane<Result> {
   readonly shard: number;
   readonly statements: Placed<Result>[] = [];
   readonly #window: Window<Result>;
-  readonly #remoteShards: Set<number>;
   /** They never reject. */
   readonly #requests: Promise<void>[] = [];
+  /** Of the last block. */
+  #sync: Sync = 'own';
   #runningRequests = 0;
   #hasFailed = false;
 
   constructor(window: Window<Result>, shard: number) {
     this.#window = window;
     this.shard = shard;
-    this.#remoteShards = remoteShards.get(window.collection) ?? new Set();
-    remoteShards.set(window.collection, this.#remoteShards);
   }
 
   /** Resolves when its writes are durable, with whether an ordered batch may go on. */
@@ -171,8 +170,7 @@ class Lane<Result> {
   #blockAt(start: number): Placed<Result>[] {
     const { operation, rules, isOrdered } = this.#window;
     if (!mayShareEntries(operation.services.engine.account)) return this.statements.slice(start, start + 1);
-    const size = rules.statementsMax[this.#remoteShards.has(this.shard) ? 'remote' : 'local'];
-    const block = this.statements.slice(start, start + size);
+    const block = this.statements.slice(start, start + rules.statementsMax[this.#sync]);
     const [ids, ranges] = [new Set<string>(), new Set<number>()];
     const end = block.findIndex(
       ({ write, range }, at) =>
@@ -245,15 +243,14 @@ class Lane<Result> {
 
   #writeAll(block: readonly Placed<Result>[], parts: readonly ItemTransaction[]): Progress<Result> {
     const { rules, isOrdered } = this.#window;
-    const place = parts[0]?.whenApplied === undefined ? 'remote' : 'local';
-    if (place === 'remote') this.#remoteShards.add(this.shard);
-    else this.#remoteShards.delete(this.shard);
+    const sync = parts[0]?.whenApplied === undefined ? 'own' : 'shared';
+    this.#sync = sync;
     // After a change of leader, this block could outlive an earlier one.
-    if (this.#hasFailed || (place === 'remote' && this.#runningRequests > 1)) return NO_PROGRESS;
+    if (this.#hasFailed || (sync === 'own' && this.#runningRequests > 1)) return NO_PROGRESS;
     const outcomes: Outcome<Result>[] = [];
     let bytes = 0;
     for (const [at, statement] of block.entries()) {
-      if (at === rules.statementsMax[place] || bytes > BYTES_MAX[place]) break;
+      if (at === rules.statementsMax[sync] || bytes > BYTES_MAX[sync]) break;
       const items = parts[at] as ItemTransaction;
       const body = items.get(statement.write.key.id)?.body;
       let effect: Effect<Result> | undefined;

@@ -21,7 +21,7 @@ import { stageInserts } from './staged-inserts.ts';
 import { WriteBatch } from './write-batch.ts';
 
 /** Blocks of 16 make a document cost a third more, and blocks of 256 save nothing. */
-const BLOCK_DOCUMENTS = { local: 64, remote: 64 };
+const BLOCK_DOCUMENTS = { shared: 64, own: 64 };
 
 /** The `insert` command. */
 export async function insert(operation: Operation): Promise<Doc> {

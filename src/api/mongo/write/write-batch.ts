@@ -148,7 +148,7 @@ export class WriteBatch<Result> {
     const window = { operation, collection, rules, isOrdered: this.isOrdered, outcomes };
     const prepared: Placed<Result>[] = [];
     for (let at = start; at < limit && this.#isCandidate(at, collection, rules); at++) {
-      if (prepared.length % (2 * rules.statementsMax.local) === 0) await operation.pause();
+      if (prepared.length % (2 * rules.statementsMax.shared) === 0) await operation.pause();
       const one = unlessInvalid(() => {
         const write = rules.prepare(this.statements[at] as Doc, collection);
         return write && placed(window, at, write);

@@ -240,3 +240,17 @@ describe('a change stream in each region', () => {
     }
   });
 });
+
+test("currentOp and killOp in the client's region reach a write that waits in the decider", async () => {
+  const { regions, send, run, find } = await open();
+  const listedIn = async (name) => (await run(name, { currentOp: 1, op: 'update', $db: 'admin' })).inprog;
+  await run('A', { ...SALE, ...within(1), startTransaction: true });
+  const outcome = send('C', SALE).catch((error) => error);
+  await regions.run(200);
+  const [{ opid }] = await listedIn('C');
+  expect(await listedIn('A')).toMatchObject([{ opid }]);
+  await run('C', { killOp: 1, op: opid, $db: 'admin' });
+  expect(await regions.until(outcome)).toMatchObject({ codeName: 'Interrupted' });
+  await run('A', commitOf(1));
+  expect([await listedIn('C'), await find('A')]).toEqual([[], [{ _id: 1, n: 4 }]]);
+});
