@@ -8,7 +8,7 @@ import type { BlobStore } from './blob-store.ts';
 export const BLOCK_HEADER_BYTES = 8;
 /** A block may hold several concurrent versions of a large item. */
 const BLOCK_BYTES_MAX = 2 ** 31 - 1;
-/** A sync of gigabytes at once would stall the log's syncs on the same disk. */
+/** An object store keeps unsynced bytes in memory. */
 const UNSYNCED_BYTES_MAX = 16 << 20;
 const SEARCHED_BYTES = 1 << 20;
 

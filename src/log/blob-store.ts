@@ -1,4 +1,4 @@
-import type { Disk, DiskFile } from '../runtime/index.ts';
+import { type Disk, type DiskFile, UNSYNCED_BYTES_MAX } from '../runtime/index.ts';
 
 /**
  * Named byte strings beside a log, as durable as the log: checkpoints and backups. A blob has one writer,
@@ -47,6 +47,7 @@ export function createFileBlobStore(disk: Disk, directory: string): BlobStore {
       await closeAfter(file, async () => {
         if ((await file.size()) > offset) await file.truncate(offset);
         await file.write(offset, [bytes]);
+        if ((offset % UNSYNCED_BYTES_MAX) + bytes.length >= UNSYNCED_BYTES_MAX) await file.sync();
       });
     },
     async sync(name) {

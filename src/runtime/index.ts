@@ -36,7 +36,7 @@ export {
   setAsideName,
 } from './disk/damaged-files.ts';
 export { lacksDescriptors } from './disk/descriptors.ts';
-export type { BlockingFile, Disk, DiskFile } from './disk/disk.ts';
+export { type BlockingFile, type Disk, type DiskFile, UNSYNCED_BYTES_MAX } from './disk/disk.ts';
 export { folderBytes } from './disk/folder-size.ts';
 export { isDiskFull, retryWhenFull } from './disk/full-disk.ts';
 export { createNodeDisk } from './disk/node-disk.ts';

@@ -37,6 +37,12 @@ export interface Disk {
 
 export type Readers = 'all' | 'owner';
 
+/**
+ * A writer of a large file syncs after this many bytes. A disk serves one sync at a time, so the log's next
+ * one may have to wait for them all: at 400 MB a second, for a quarter of the 10 ms that a write may take.
+ */
+export const UNSYNCED_BYTES_MAX = 1 << 20;
+
 export interface DiskFile {
   /**
    * Up to `length` bytes from `position`; shorter only at the end of the file. The result may be a view of

@@ -1,6 +1,6 @@
 /** Writes one file in the format of run-file.ts. */
 import { assert } from '../../base/index.ts';
-import type { DiskFile } from '../../runtime/index.ts';
+import { type DiskFile, UNSYNCED_BYTES_MAX } from '../../runtime/index.ts';
 import { BlockEncoder, seedOf } from './block.ts';
 import { buildFilter, hashKey } from './key-filter.ts';
 import { keyOf, type StoredRecord, setWord, wordAt } from './record.ts';
@@ -10,8 +10,6 @@ import type { RunFolder } from './run-folder.ts';
 /** An index block ends at either limit, so that reading it costs about as much as reading a data block. */
 const INDEXED = { blocks: 128, keys: 2048 };
 const WRITE_BYTES = 256 << 10;
-/** The log's next sync may have to wait for all that is unsynced on the disk. */
-const UNSYNCED_BYTES_MAX = 4 << 20;
 /** Offsets are signed 32-bit words. */
 const FILE_BYTES_MAX = 2 ** 31 - 1;
 
