@@ -42,8 +42,8 @@ export class SqlClient {
     return body.Documents ?? [body];
   }
 
-  /** Returns the status, which must be successful or one of `expected`. */
-  async send(request, expected = [], mayBePartial = false) {
+  /** Reads all pages of a query. Returns the status, which must be successful or one of `expected`. */
+  async send(request, expected = [], isFirstPageEnough = false) {
     const line = this.#idle.pop() ?? this.#connect();
     const status = await new Promise((resolve, reject) => {
       Object.assign(line, { resolve, reject });
@@ -52,9 +52,11 @@ export class SqlClient {
     this.#idle.push(line);
     if (status >= 300 && !expected.includes(status))
       throw new Error(`${request.method} ${request.target}: ${status}`);
-    if (!mayBePartial && /^x-ms-continuation:/im.test(line.connection.head))
-      throw new Error(`${request.body}: a partial page`);
-    return status;
+    const token = isFirstPageEnough
+      ? undefined
+      : /^x-ms-continuation: *(.*)/im.exec(line.connection.head)?.[1];
+    if (token === undefined) return status;
+    return this.send({ ...request, headers: { ...request.headers, 'x-ms-continuation': token } }, expected);
   }
 
   #connect() {

@@ -107,7 +107,6 @@ async function load(servers, postgres, count) {
     };
     await Promise.all(Array.from({ length: 32 }, create));
   };
-  // On a busy machine, a scan of uncached items runs out of time and returns a partial page.
   const fillCache = async (client) => {
     for (let n = 0; n < TENANTS; n++)
       await client.send(client.queryRequest('SELECT c.coupon FROM c WHERE c.tenant = @p', `t${n}`));
