@@ -55,6 +55,8 @@ export interface Settings extends ClientRules {
   readonly acceptAnyToken?: boolean;
   /** MongoDB clients on loopback need not sign in. */
   readonly mongoNoAuth?: boolean;
+  /** Nor need Cassandra clients there. */
+  readonly cassandraNoAuth?: boolean;
   /** A proxy on this machine applies the IP rules to its clients, so the machine's addresses are exempt. */
   readonly isBehindProxy?: boolean;
 }

@@ -27,6 +27,11 @@ export const ACCESS_OPTIONS = {
     default: false,
     help: 'For development: MongoDB clients on loopback need no user or password. Excludes --key.',
   },
+  cassandraNoAuth: {
+    type: 'switch',
+    default: false,
+    help: 'For development: Cassandra clients on loopback need no user or password. Excludes --key.',
+  },
   requireSignIn: {
     type: 'switch',
     default: undefined,
@@ -88,20 +93,26 @@ export function readTokenSettings(
     oidcAudience,
     acceptAnyToken,
     mongoNoAuth,
+    cassandraNoAuth,
     requireSignIn,
   }: Values<typeof ACCESS_OPTIONS>,
   isKeyPublic: boolean,
   problems: string[],
-): Pick<Settings, 'oidc' | 'acceptAnyToken' | 'mongoNoAuth'> {
+): Pick<Settings, 'oidc' | 'acceptAnyToken' | 'mongoNoAuth' | 'cassandraNoAuth'> {
   const audiences = readList(oidcAudience);
   if ((issuer === undefined) !== (audiences.length === 0))
     problems.push('--oidc-issuer and --oidc-audience must be given together');
   if (acceptAnyToken && (!isKeyPublic || issuer !== undefined))
     problems.push('--accept-any-token admits every client, so it cannot go with --key or --oidc-issuer');
   if (requireSignIn && isKeyPublic) problems.push('--require-sign-in needs --key: the default key is public');
-  if (mongoNoAuth && !isKeyPublic)
-    problems.push('--mongo-no-auth admits clients without a key, so it cannot go with --key');
-  const open = { ...(acceptAnyToken && { acceptAnyToken }), ...(mongoNoAuth && { mongoNoAuth }) };
+  for (const [api, isOpen] of Object.entries({ mongo: mongoNoAuth, cassandra: cassandraNoAuth }))
+    if (isOpen && !isKeyPublic)
+      problems.push(`--${api}-no-auth admits clients without a key, so it cannot go with --key`);
+  const open = {
+    ...(acceptAnyToken && { acceptAnyToken }),
+    ...(mongoNoAuth && { mongoNoAuth }),
+    ...(cassandraNoAuth && { cassandraNoAuth }),
+  };
   if (issuer === undefined) return open;
   if (!URL.canParse(issuer) || !/^(https:|http:\/\/(localhost|127\.0\.0\.1)(:\d+)?(\/|$))/.test(issuer))
     problems.push('--oidc-issuer must be an https URL, or an http URL on loopback');

@@ -145,6 +145,7 @@ describe('refused options', () => {
     [['--data', 'd', '--ephemeral'], /contradict/],
     [['--key', 'secret!'], /--key must be base64/],
     [['--key', 'YQ'], /--key must be base64/],
+    [['--cassandra-no-auth', '--key', 'c2VjcmV0'], /--cassandra-no-auth admits clients without a key/],
     [['--mongo-no-auth', '--key', 'c2VjcmV0'], /--mongo-no-auth admits clients without a key/],
     [['--change-history', '59'], /--change-history/],
     [['--log', 'mongodb://h'], /--log must be file or/],

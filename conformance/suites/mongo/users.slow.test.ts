@@ -34,6 +34,18 @@ test('roles and the commands on them behave as in mongod', async () => {
   expect(await describeRights(root, server.apis.mongo)).toBe(recorded);
 });
 
+test('$$USER_ROLES has the inherited roles too, in a view and in an update', async () => {
+  const db = root.db('seen');
+  await db.command({ createRole: 'outer', privileges: [], roles: ['readWrite'] });
+  await db.collection('c').insertMany([{ _id: 'outer' }, { _id: 'other' }, { _id: 'readWrite' }]);
+  const mine = { $expr: { $in: ['$_id', '$$USER_ROLES.role'] } };
+  await db.command({ create: 'v', viewOn: 'c', pipeline: [{ $match: mine }, { $sort: { _id: 1 } }] });
+  const own = (await userWith('seen', 'ann', 'outer')).db();
+  await own.collection('c').updateOne({ _id: 'outer' }, [{ $set: { n: { $size: '$$USER_ROLES' } } }]);
+  expect(await own.collection('v').find().toArray()).toEqual([{ _id: 'outer', n: 2 }, { _id: 'readWrite' }]);
+  expect(await db.collection('v').find().toArray()).toEqual([]);
+});
+
 test.each(['SCRAM-SHA-1', 'SCRAM-SHA-256'])(
   '%s needs the current password and database',
   async (authMechanism) => {

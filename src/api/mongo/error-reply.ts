@@ -86,6 +86,8 @@ export function errorReply(error: unknown, sink: FaultSink, command?: Doc): Doc 
 }
 
 function labelOf(codeName: string, command: Doc): string | undefined {
+  if (['ChangeStreamFatalError', 'ChangeStreamHistoryLost'].includes(codeName))
+    return 'NonResumableChangeStreamError';
   const isTransaction = command.has('autocommit');
   if (isTransaction && TRANSIENT.includes(codeName)) return 'TransientTransactionError';
   if (!RETRYABLE.has(codeName)) return undefined;

@@ -53,6 +53,7 @@ import type { AnsweringShards } from './session/snapshot-company.ts';
 import type { SpanForecast } from './session/span-forecast.ts';
 import type { DocumentPlace } from './session/transaction-errors.ts';
 import type { Watermarks } from './session/watermarks.ts';
+import { rolesOf } from './users/rights.ts';
 import type { Monitors } from './wire/monitors.ts';
 import type { Scram } from './wire/scram.ts';
 import type { Topology } from './wire/topology.ts';
@@ -366,6 +367,7 @@ export class Operation extends Fields {
       random: () => this.services.runtime.random(),
       clusterTime: timestampOf(this.services.clock.now, 0),
       newTimestamp: this.newTimestamp,
+      userRoles: () => rolesOf(this),
       collation: parseCollation(statement.document('collation') ?? collection?.collation),
       textFields: collection?.textIndex?.weights,
       textLanguage: collection?.textIndex?.spec.get('default_language'),

@@ -102,3 +102,4 @@ export {
   withKey,
   writeEach,
 } from './transfer.ts';
+export { trustedKeyOf } from './trusted-key.ts';

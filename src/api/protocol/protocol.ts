@@ -64,7 +64,7 @@ export interface ApiContext {
   readonly keys: () => readonly ApiKey[];
   /** Absent: no bearer token is valid. */
   readonly access?: AccessControl | undefined;
-  /** Set by `--mongo-no-auth`, for an account whose key is the public one. */
+  /** Set by `--mongo-no-auth` or `--cassandra-no-auth`, for an account whose key is the public one. */
   readonly trustsLoopback?: boolean | undefined;
   /** The origins of `--cors`. */
   readonly origins?: readonly string[] | undefined;

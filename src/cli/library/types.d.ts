@@ -40,6 +40,7 @@ type OtherFlag =
   | 'allowPublicKey'
   | 'allowedRegions'
   | 'automaticFailover'
+  | 'cassandraNoAuth'
   | 'cassandraPeers'
   | 'cassandraPort'
   | 'changeHistory'

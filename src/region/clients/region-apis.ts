@@ -337,6 +337,7 @@ export class RegionApis {
     const { engine, runtime, settings, onFault, apiAddressOf, slowLog, spillFolder, stageBytesMax } =
       this.#options;
     const strict = settings?.strict ?? false;
+    const needsNoAuth = api === 'cassandra' ? settings?.cassandraNoAuth : settings?.mongoNoAuth;
     const sole = api === 'mongo' ? settings?.mongoAddress : undefined;
     const addresses: ApiContext['addresses'] = (client) =>
       servingRegions(engine.account).flatMap(({ name }) => {
@@ -352,7 +353,7 @@ export class RegionApis {
       isRateLimitImplied: () =>
         settings?.isRateLimitImplied === true && engine.account.rateLimit === undefined,
       access: this.#options.access,
-      trustsLoopback: settings?.mongoNoAuth === true && this.#options.isKeyPublic,
+      trustsLoopback: needsNoAuth === true && this.#options.isKeyPublic,
       origins: settings?.cors,
       listsAllPeers: settings?.cassandraPeers,
       nodes: this.#options.nodes,

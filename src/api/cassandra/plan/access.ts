@@ -9,7 +9,7 @@ import type { Access } from '../rows/read-options.ts';
 import { positionOf } from '../rows/ring.ts';
 import type { Row } from '../rows/row.ts';
 import { analyzerOf } from '../schema/indexes.ts';
-import { modeOf } from '../schema/sasi.ts';
+import { modeOf, splitsText } from '../schema/sasi.ts';
 import type { StoredIndex } from '../schema/stored.ts';
 import type { Column, Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
@@ -56,7 +56,8 @@ function indexOf(table: Table, restriction: Restriction): StoredIndex | undefine
   const isRange = restriction.form === 'column' && isBound(restriction);
   const wanted = isRange ? '' : indexPartOf(restriction);
   const indexes = table.stored.indexes.filter(
-    ({ column, part }) => column === restriction.columns[0].name && part === wanted,
+    ({ column, part, attached = {} }) =>
+      column === restriction.columns[0].name && part === wanted && !splitsText(attached),
   );
   return indexes.find(({ attached }) => attached) ?? (isRange ? undefined : indexes[0]);
 }
@@ -180,7 +181,7 @@ export function compileAccess(
       return [restriction, index && analyzerOf(index)];
     }),
   );
-  // The index holds text as it was written. A restriction whose index folds case or accents needs a scan.
+  // The index holds text as it was written. A restriction whose index has an analyzer needs a scan.
   const indexed = unserved.filter(
     (each) => !isBound(each) && isIndexable(each) && indexOf(table, each) && !analyzers.get(each),
   );

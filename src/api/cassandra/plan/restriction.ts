@@ -6,12 +6,13 @@ import { termText } from '../cql/term-text.ts';
 import { CqlError, refuse } from '../errors.ts';
 import type { ColumnSpec, Request } from '../request.ts';
 import { columnValue, type Row } from '../rows/row.ts';
+import type { Analyzer } from '../schema/sasi.ts';
 import type { StoredIndex } from '../schema/stored.ts';
 import { type Column, namesOf, type Table } from '../schema/table.ts';
 import { isText } from '../types/arithmetic.ts';
 import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
 import { compareValues, type Entry, sortKey } from '../types/values.ts';
-import { matchesLike, parseLike } from './like.ts';
+import { type LikePattern, matchesLike, parseLike } from './like.ts';
 import {
   compileOptional,
   compileTerm,
@@ -198,7 +199,7 @@ export function predicateOf(
   restriction: Restriction,
   operands: Json[],
   request: Request,
-  analyze?: (text: string) => string,
+  analyze?: Analyzer,
 ): (row: Row | undefined) => boolean {
   const { operator, left, operandType: type } = restriction;
   if (operator.startsWith('contains') && operands.includes(null))
@@ -216,14 +217,18 @@ export function predicateOf(
     };
   }
   if (operator === 'like') {
-    const fold = analyze ?? ((text: string) => text);
-    const pattern = parseLike(fold(operands[0] as string));
+    const termsOf: Analyzer = analyze ?? ((text) => [text]);
+    const { text, place } = parseLike(operands[0] as string);
+    const patterns = termsOf(text).map((part) => ({ text: part, place }));
     return (row) => {
       const value = left.evaluate(request, row);
-      return value !== null && matchesLike(pattern, fold(value as string));
+      const terms = value === null ? [] : termsOf(value as string);
+      const isFound = (pattern: LikePattern) => terms.some((term) => matchesLike(pattern, term));
+      return patterns.length > 0 && patterns.every(isFound);
     };
   }
-  const keyOf = (value: Json) => sortKey(type, analyze && typeof value === 'string' ? analyze(value) : value);
+  const keyOf = (value: Json) =>
+    sortKey(type, analyze && typeof value === 'string' ? (analyze(value)[0] ?? '') : value);
   const keys = new Set(operands.map((value) => keyOf(isEmpty(value) ? null : value)));
   const matches = (value: Json) => keys.has(keyOf(value));
   if (!operator.startsWith('contains'))

@@ -7,7 +7,7 @@ import { refuse } from '../errors.ts';
 import { isText } from '../types/arithmetic.ts';
 import { type CqlType, hasDuration, isCollection, partOf } from '../types/cql-type.ts';
 import { isFloatVector, SIMILARITIES } from '../types/vector.ts';
-import { checkSasi, SASI_CLASS, sasiAnalyzerOf } from './sasi.ts';
+import { type Analyzer, checkSasi, SASI_CLASS, sasiAnalyzerOf } from './sasi.ts';
 import type { StoredIndex } from './stored.ts';
 import type { Column, Table } from './table.ts';
 import { checkName } from './table-changes.ts';
@@ -96,15 +96,13 @@ export function classOf({ attached, isSasi }: StoredIndex): string {
   return isSasi ? SASI_CLASS : ATTACHED_CLASS;
 }
 
-/**
- * The function that folds case or accents before text is compared; undefined if the index has no such option.
- */
-export function analyzerOf({ attached = {}, isSasi }: StoredIndex): ((text: string) => string) | undefined {
+/** Undefined if the index has each text as it was written. */
+export function analyzerOf({ attached = {}, isSasi }: StoredIndex): Analyzer | undefined {
   if (isSasi) return sasiAnalyzerOf(attached);
   const is = (option: string, value: string) => attached[option]?.toLowerCase() === value;
   const steps: ((text: string) => string)[] = [];
   if (is('case_sensitive', 'false')) steps.push((text) => text.toLowerCase());
   if (is('normalize', 'true')) steps.push((text) => text.normalize('NFC'));
   if (is('ascii', 'true')) steps.push((text) => text.normalize('NFKD').replace(/[\u0300-\u036f]/g, ''));
-  return steps.length > 0 ? (text) => steps.reduce((result, step) => step(result), text) : undefined;
+  return steps.length > 0 ? (text) => [steps.reduce((result, step) => step(result), text)] : undefined;
 }

@@ -6,10 +6,17 @@ import type { Column } from './table.ts';
 export const SASI_CLASS = 'org.apache.cassandra.index.sasi.SASIIndex';
 const ANALYZERS = 'org.apache.cassandra.index.sasi.analyzer';
 const WHOLE_VALUES = `${ANALYZERS}.NonTokenizingAnalyzer`;
+const PARTS = `${ANALYZERS}.DelimiterAnalyzer`;
 const CASE_OPTIONS = ['case_sensitive', 'normalize_lowercase', 'normalize_uppercase'];
 const MODES = ['PREFIX', 'CONTAINS', 'SPARSE'];
 
 type SasiOptions = Readonly<Record<string, string>>;
+
+/** The terms under which an index has a text. */
+export type Analyzer = (text: string) => readonly string[];
+
+/** Such an index serves only `LIKE`. */
+export const splitsText = (options: SasiOptions): boolean => options.analyzer_class === PARTS;
 
 export const modeOf = ({ mode = 'PREFIX' }: SasiOptions): string => mode.toUpperCase();
 
@@ -22,22 +29,28 @@ export function checkSasi({ name, kind, type }: Column, options: SasiOptions): v
   if (mode === 'SPARSE' && isText(type)) refuse('SPARSE mode is only supported on non-literal columns');
   if (
     analyzer !== undefined &&
-    !(isText(type) && [WHOLE_VALUES, `${ANALYZERS}.NoOpAnalyzer`].includes(analyzer))
+    !(isText(type) && [WHOLE_VALUES, PARTS, `${ANALYZERS}.NoOpAnalyzer`].includes(analyzer))
   )
     refuse(`The analyzer ${analyzer} is not supported for ${type.kind}. Use ${WHOLE_VALUES} on text`);
   // Without a class, Cassandra would split the text into words.
   if (analyzer === undefined && analyzed?.toLowerCase() === 'true')
     refuse(`An analyzed SASI index needs 'analyzer_class': '${WHOLE_VALUES}'`);
   for (const [option, value] of Object.entries(others)) {
+    if (option === 'delimiter' && analyzer === PARTS) {
+      if (value.length !== 1) refuse(`Only single character delimiters supported, was ${value}`);
+      continue;
+    }
     if (!CASE_OPTIONS.includes(option) || analyzer !== WHOLE_VALUES)
       refuse(`The index option '${option}' is not understood`);
     if (!/^(true|false)$/i.test(value)) refuse(`The index option '${option}' must be one of true, false`);
   }
 }
 
-/** The function that folds case before text is compared; undefined if the index has no such option. */
-export function sasiAnalyzerOf(options: SasiOptions): ((text: string) => string) | undefined {
+/** Undefined if the index has each text as it was written. */
+export function sasiAnalyzerOf(options: SasiOptions): Analyzer | undefined {
+  if (splitsText(options)) return (text) => text.split(options.delimiter ?? ',').filter(Boolean);
   const is = (option: string, value: string) => options[option]?.toLowerCase() === value;
-  if (is('case_sensitive', 'false') || is('normalize_lowercase', 'true')) return (text) => text.toLowerCase();
-  return is('normalize_uppercase', 'true') ? (text) => text.toUpperCase() : undefined;
+  if (is('case_sensitive', 'false') || is('normalize_lowercase', 'true'))
+    return (text) => [text.toLowerCase()];
+  return is('normalize_uppercase', 'true') ? (text) => [text.toUpperCase()] : undefined;
 }

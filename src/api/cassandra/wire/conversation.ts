@@ -61,6 +61,8 @@ export class Conversation {
   readonly #node: CqlNode;
   readonly #session: Session;
   readonly #sendEvent: (event: Response) => void;
+  /** The key that STARTUP gives the client, who is then asked for no password. */
+  trustedKey: string | undefined;
   #isStarted = false;
   #key: string | undefined;
   #unsubscribe: Cancel | undefined;
@@ -156,6 +158,8 @@ export class Conversation {
     this.isCompressed = compression !== '';
     this.#session.driverName = options.get('DRIVER_NAME');
     this.#isStarted = true;
+    this.#key = this.trustedKey;
+    if (this.isAuthenticated) return { opcode: OPCODES.ready };
     return {
       opcode: OPCODES.authenticate,
       write: (out) => out.string('org.apache.cassandra.auth.PasswordAuthenticator'),

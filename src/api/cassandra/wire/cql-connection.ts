@@ -1,7 +1,7 @@
 /** One connection of the native protocol, versions 3 to 5: its frames, backpressure and closing. */
 import { memoryCap } from '../../../base/index.ts';
 import { type Cancel, type Connection, type ConnectionHandler, waitUntil } from '../../../runtime/index.ts';
-import { CQL_SETUP_MS, imitatesAzure } from '../../protocol/index.ts';
+import { CQL_SETUP_MS, imitatesAzure, trustedKeyOf } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError } from '../errors.ts';
 import { releaseOf } from '../release.ts';
@@ -77,6 +77,7 @@ export class CqlConnection implements ConnectionHandler {
       isClosed: false,
     };
     this.#conversation = new Conversation(node, session, (event) => void this.#send(EVENT_STREAM, event));
+    this.#conversation.trustedKey = trustedKeyOf(node.context, connection.peer)?.key;
   }
 
   onData(data: Buffer): void {
@@ -221,9 +222,10 @@ export class CqlConnection implements ConnectionHandler {
       const trace = flags & FLAGS.payload ? readTrace(body) : undefined;
       if (opcode === OPCODES.register && this.#conversation.isAuthenticated) this.#noteRegister();
       const response = await this.#conversation.respond({ opcode, version, body, attempt, trace, onForward });
-      if (response.opcode === OPCODES.authSuccess) this.#connection.signIn?.();
+      const isHandshake = opcode === OPCODES.startup || opcode === OPCODES.authResponse;
+      if (isHandshake && this.#conversation.isAuthenticated) this.#connection.signIn?.();
       written = attempt.isReplyLost ? this.#close() : this.#send(stream, response);
-      if (response.opcode === OPCODES.authenticate && version >= SEGMENTED_VERSION)
+      if (opcode === OPCODES.startup && version >= SEGMENTED_VERSION)
         this.#sendSegments(this.#conversation.isCompressed);
     } catch (error) {
       const failure = toCqlError(error, attempt, this.#node.context);

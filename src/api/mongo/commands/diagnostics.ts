@@ -116,7 +116,7 @@ const BUILD_INFO: Command = {
       maxBsonObjectSize: BSON_BYTES_MAX,
     }),
 };
-const COLL_STATS: Command = { access: 'read', fields: ['scale'], run: collStats };
+const COLL_STATS: Command = { access: 'read', fields: ['scale', 'verbose'], run: collStats };
 const DB_STATS: Command = { access: 'read', fields: ['scale', 'freeStorage'], run: dbStats };
 
 /** The planner caches no plan and has no index filter, so a command on either finds nothing. */

@@ -61,7 +61,8 @@ export const RENAME_COMMANDS: Commands = {
   renameCollection: { access: 'write', fields: ['to', 'dropTarget', 'stayTemp'], run: renameCollection },
   convertToCapped: {
     access: 'write',
-    fields: ['size'],
+    // As in MongoDB, `max` sets no limit here.
+    fields: ['size', 'max'],
     run: (operation) => copyAsCapped(operation, operation.namespace, false),
   },
   cloneCollectionAsCapped: {

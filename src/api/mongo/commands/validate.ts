@@ -176,7 +176,7 @@ async function validate(request: Operation): Promise<Doc> {
   operation.interruption = request.interruption;
   const { services } = operation.refuse(['repair', 'metadata']);
   // Every run is a full one that blocks no write.
-  for (const option of ['full', 'background', 'checkBSONConformance']) operation.flag(option);
+  for (const option of ['full', 'background', 'checkBSONConformance', 'scandata']) operation.flag(option);
   const collection = services.catalog.require(operation.namespace);
   const lost = () => new MongoError('SnapshotTooOld', 'The snapshot that validate was reading has ended');
   const snapshot = new Snapshot(services, {
@@ -197,7 +197,7 @@ async function validate(request: Operation): Promise<Doc> {
 export const VALIDATE_COMMANDS: Commands = {
   validate: {
     access: 'read',
-    fields: ['full', 'background', 'checkBSONConformance', 'repair', 'metadata'],
+    fields: ['full', 'background', 'checkBSONConformance', 'scandata', 'repair', 'metadata'],
     run: validate,
   },
 };

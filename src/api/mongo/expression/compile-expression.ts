@@ -208,11 +208,12 @@ class Compiler implements Scope {
 
   /** Undefined for `ROOT` and `CURRENT`, which mean the document itself. */
   #systemVariable(name: string): Cell | undefined {
-    const { nowMs, clusterTime } = this.context;
+    const { nowMs, clusterTime, userRoles } = this.context;
     if (name === 'ROOT' || name === 'CURRENT') return undefined;
     if (name === 'REMOVE') return { value: undefined };
     if (name === 'NOW') return { value: new DateTime(nowMs) };
     if (name === 'CLUSTER_TIME' && clusterTime) return { value: clusterTime };
+    if (name === 'USER_ROLES' && userRoles) return { value: userRoles() };
     return fail(17276, `Use of undefined variable: ${name}`);
   }
 }

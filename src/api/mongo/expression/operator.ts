@@ -32,6 +32,8 @@ export interface Context {
   /** Without it, expressions cannot yield. */
   readonly evaluator?: Evaluator | undefined;
   readonly clusterTime?: Timestamp | undefined;
+  /** The value of `$$USER_ROLES`. */
+  readonly userRoles?: (() => Value[]) | undefined;
   /** Returns another timestamp each time. */
   readonly newTimestamp?: (() => Timestamp) | undefined;
   readonly collation?: Collation | undefined;

@@ -173,6 +173,23 @@ test('groups under a collation', async () => {
   expect(await column([{ $sortByCount: '$kind' }], 'count', { collation })).toEqual([3]);
 });
 
+test.each([
+  [{ $project: { a: 1, s: 0 } }, /^Invalid \$project :: caused by :: Cannot do exclusion/],
+  [{ $set: { a: '$$u' } }, /^Invalid \$set :: caused by :: Use of undefined variable/],
+  [{ $unset: ['a', 'a.b'] }, /^Invalid \$unset :: caused by :: Path collision/],
+])('names the stage in the error of %j, as mongod does', async (stage, message) => {
+  await expect(aggregate([stage])).rejects.toThrow(message);
+});
+
+test.each([
+  [{ unit: 'millisecond' }, new DateTime(0), 'double'],
+  [{}, 1, 'int'],
+])('the integral of one point with %j has the type that mongod gives', async (unit, x, type) => {
+  const output = { i: { $integral: { input: 2, ...unit } } };
+  const stages = [{ $limit: 1 }, { $set: { x } }, { $setWindowFields: { sortBy: { x: 1 }, output } }];
+  expect(await column([...stages, { $set: { i: { $type: '$i' } } }], 'i')).toEqual([type]);
+});
+
 const manyLarge = [{ $set: { large: 'x'.repeat(2 ** 20), i: { $range: [0, 50] } } }, { $unwind: '$i' }];
 
 test.each([

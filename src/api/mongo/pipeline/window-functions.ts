@@ -7,6 +7,7 @@ import {
   DateTime,
   type Doc,
   doc,
+  double,
   fail,
   isNullish,
   isNumeric,
@@ -227,9 +228,12 @@ const calculus =
         coordinateOf(key, unit !== undefined, name),
         needNumber(evaluate(root), name, 14),
       ],
-      () => curve(scale, (whole) => fold(whole, scale)),
+      () => curve(scale, (whole) => fold(unit === undefined ? whole : withDoubleArea(whole), scale)),
     );
   };
+
+/** An area over time is never an integer, even if it has only one point. */
+const withDoubleArea = (whole: Curve): Curve => ({ ...whole, area: add(whole.area, double(0)) });
 
 const slopeOf = (a: Point, b: Point): Numeric => divide(subtract(b[1], a[1]), subtract(b[0], a[0]));
 

@@ -11,6 +11,7 @@ import {
   isNumeric,
   isTruthy,
   type MaybeValue,
+  MongoError,
   toNumber,
   type Value,
   valueAtPath,
@@ -194,15 +195,32 @@ function replaceWith(spec: MaybeValue, context: Context): Reshape {
   return (root) => needDoc(expression(root), "'newRoot'", 40228);
 }
 
+type Compile = (spec: Value, context: Context) => Reshape;
+
+/** Names the stage in the errors of its specification, as MongoDB does. */
+const named =
+  (stage: string, compile: Compile): Compile =>
+  (spec, context) => {
+    try {
+      return compile(spec, context);
+    } catch (error) {
+      if (!(error instanceof MongoError && spec instanceof Map)) throw error;
+      throw new MongoError(error.code, `Invalid ${stage} :: caused by :: ${error.message}`, error.details);
+    }
+  };
+
 /** The stages that turn one document into another; an update's pipeline may hold only these. */
-export const RESHAPES: Readonly<Record<string, (spec: Value, context: Context) => Reshape>> = {
-  $project: project,
-  $addFields: addFields,
-  $set: addFields,
+export const RESHAPES: Readonly<Record<string, Compile>> = {
+  $project: named('$project', project),
+  $addFields: named('$addFields', addFields),
+  $set: named('$set', addFields),
   $replaceWith: replaceWith,
   $replaceRoot: (spec, context) => replaceWith(optionsOf(spec, '$replaceRoot', 'newRoot').newRoot, context),
   $unset: (spec, context) =>
-    project(new Map([spec].flat().map((path) => [needString(path, '$unset', 31120), 0])), context),
+    named('$unset', project)(
+      new Map([spec].flat().map((path) => [needString(path, '$unset', 31120), 0])),
+      context,
+    ),
 };
 
 /** The name and the specification of a pipeline stage. */

@@ -24,13 +24,22 @@ export const RESHAPE = 'reshape';
 /** `draws` has the results of `$rand` for this document, which every region uses again. */
 export function reshapeProgramOf(
   update: Doc | Value[],
-  { nowMs, clusterTime, collation, variables }: Context,
+  { nowMs, clusterTime, collation, variables, userRoles }: Context,
   shardKey: string | undefined,
   draws: number[],
 ): UpdateProgram {
   const isPipeline = Array.isArray(update);
+  const roles = userRoles?.();
   const inputs = isPipeline
-    ? { nowMs, clusterTime, collation: collation?.spec, variables, shardKey, draws }
+    ? {
+        nowMs,
+        clusterTime,
+        collation: collation?.spec,
+        variables,
+        shardKey,
+        draws,
+        roles: roles?.length ? roles : undefined,
+      }
     : {};
   const operand = JSON.stringify(toProperties(doc({ v: update, ...inputs })));
   const effect = isPipeline ? 'other' : 'assign';
@@ -51,6 +60,7 @@ export function compileReshape(fields: Doc): Reshape {
         nowMs: toNumber(fields.get('nowMs')),
         random: () => draws[drawn++ % draws.length] ?? 0,
         clusterTime: fields.get('clusterTime') as Timestamp | undefined,
+        userRoles: () => (fields.get('roles') ?? []) as Value[],
         collation: parseCollation(fields.get('collation')),
         variables: fields.get('variables') as Doc | undefined,
       })

@@ -9,6 +9,7 @@ import {
   type MongoUser,
   mongoAccessOf,
 } from '../../../account/index.ts';
+import { type Doc, doc } from '../bson/index.ts';
 import type { Client } from '../client.ts';
 
 export const CLUSTER: MongoResource = { cluster: true };
@@ -39,6 +40,11 @@ export function rightsOf({ services, client: { userId } }: Caller): Rights | und
     cache.set(access, known.set(userId, { user, roles, privileges: roles.flatMap((one) => one.privileges) }));
   }
   return known.get(userId);
+}
+
+/** The value of `$$USER_ROLES`, with the inherited roles. A client with a key has none. */
+export function rolesOf(caller: Caller): Doc[] {
+  return (rightsOf(caller)?.roles ?? []).map(({ role, db }) => doc({ _id: `${db}.${role}`, role, db }));
 }
 
 /** True for a client with a key, which only `Command.access` restricts. */

@@ -1,4 +1,5 @@
-import { type Connection, type ConnectionHandler, isLoopback, sleep } from '../../../runtime/index.ts';
+import { type Connection, type ConnectionHandler, sleep } from '../../../runtime/index.ts';
+import { trustedKeyOf } from '../../protocol/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary } from '../commands/dispatch.ts';
@@ -66,8 +67,7 @@ export class WireConnection implements ConnectionHandler {
     this.#openedMs = services.runtime.monotonicMs();
     const { host, peer } = connection;
     this.#client = { id: ++services.connections.totalCreated, host, peer };
-    if (services.trustsLoopback && isLoopback(peer.replace(/:\d+$/, '')))
-      this.#client.key = services.keys().find(({ isReadOnly }) => !isReadOnly);
+    this.#client.key = trustedKeyOf(services, peer);
     services.connections.current++;
   }
 

@@ -48,7 +48,10 @@ test('a large event comes in fragments, and a stream resumes after each', async 
   expect((await read({ resumeAfter: third._id }, [])).map(brief)).toEqual(['after']);
   const { cursor } = await open({ resumeAfter: second._id }, [SPLIT], { batchSize: 0 });
   expect(cursor.postBatchResumeToken).toEqual(second._id);
-  await expect(open({ resumeAfter: first._id }, [])).rejects.toMatchObject({ code: 280 });
+  await expect(open({ resumeAfter: first._id }, [])).rejects.toMatchObject({
+    code: 280,
+    errorLabels: ['NonResumableChangeStreamError'],
+  });
 });
 
 test.each([

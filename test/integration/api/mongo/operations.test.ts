@@ -37,6 +37,16 @@ test.each([
   expect(scan).toHaveBeenCalledTimes(1);
 });
 
+test.each([
+  { convertToCapped: 'c', size: 65_536, max: 1 },
+  { collStats: 'c', verbose: true },
+  { validate: 'c', scandata: true },
+])('%j has a field that changes nothing, as in mongod', async (command) => {
+  await run({ insert: 'c', documents: withIds(1, 2) });
+  await run(command);
+  expect(await find('c')).toEqual(withIds(1, 2));
+});
+
 test('killOp ends a waiting getMore with its cursor', async () => {
   await run({ create: 'c' });
   const { id } = (await run({ aggregate: 'c', pipeline: [{ $changeStream: {} }], cursor: {} })).cursor;
