@@ -37,6 +37,7 @@ import { type Continuation, decodeContinuation, encodeContinuation } from './con
 import type { ExecuteOptions, PartialGroups, QueryPage } from './execute-options.ts';
 import { Execution } from './execution.ts';
 import { scanFirstValues } from './first-values.ts';
+import { fromFirstMatch } from './ordered/order-start.ts';
 import { executeOrdered } from './ordered/ordered-execution.ts';
 import { checkResumeFilter, resumePosition } from './ordered/resume-filter.ts';
 import { executeSorted } from './ordered/sorted-execution.ts';
@@ -146,9 +147,12 @@ async function fillFrom(
   const order = planOrder(compiled, planned, indexer);
   if (access.kind === 'nothing') return execution.finish(undefined);
   const resume = resumeFilter && (await resumePosition(execution, resumeFilter));
-  return 'kind' in order
-    ? executeSorted(execution, { access, composite: order.composite }, start, resume)
-    : executeOrdered(execution, order, start, resume);
+  if ('kind' in order) return executeSorted(execution, { access, composite: order.composite }, start, resume);
+  const { composites } = indexer;
+  const maySkip =
+    composites.length > 0 && start.after < 0 && start.order === undefined && resume === undefined;
+  const plan = maySkip ? await fromFirstMatch(execution, order, composites) : order;
+  return plan === undefined ? execution.finish(undefined) : executeOrdered(execution, plan, start, resume);
 }
 
 /** The access as far as the indexes can be trusted. */

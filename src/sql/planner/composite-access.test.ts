@@ -46,6 +46,44 @@ test.each<[where: string, loads: number]>([
   expect(source.postingsRead).toBeLessThan(3 * found.length + 20);
 });
 
+test.each<[order: string, first: string]>([
+  ['c.a = 1 ORDER BY c.b', '"3000"'],
+  ['c.a = 0 ORDER BY c.b DESC', '"2999"'],
+  ['c.a = 1 AND c.b < 5800 ORDER BY c.b', '"3000"'],
+])('the head of the queue %s is found without passing the other items', async (order, first) => {
+  const objects = Array.from({ length: 6_000 }, (_, b) => ({ id: String(b), a: Number(b >= 3_000), b }));
+  const source = new ArraySource(objects, policy);
+  expect(await rows(source, `SELECT TOP 1 VALUE c.id FROM c WHERE ${order}`)).toEqual([first]);
+  expect(source.postingsRead + source.loads).toBeLessThan(40);
+});
+
+test.each(seeds(20))('an order by the last path of a composite index, seed %i', async (seed) => {
+  const random = randomSource(900 + seed);
+  const one = <T>(list: readonly T[]): T => list[random(list.length)] as T;
+  const values = [...SCALARS, `${LONG}0`, `${LONG}1`, [1], {}];
+  const some = (name: string, list: readonly unknown[]) => (random(8) === 0 ? {} : { [name]: one(list) });
+  const objects = Array.from({ length: 60 }, (_, id) => ({
+    id: String(id),
+    ...some('a', random(2) === 0 ? [1, 'a'] : values),
+    ...some('b', random(3) === 0 ? [1, 'a'] : values),
+    o: some('x', [1, 'a']),
+  }));
+  const [skipping, plain] = [new ArraySource(objects, policy), new ArraySource(objects, DEFAULT_POLICY)];
+  const scalar = () => JSON.stringify(one([1, 'a', one(SCALARS)]));
+  for (let i = 0; i < 30; i++) {
+    const [fixed, sorted] = one([
+      ['c.a', 'c.b'],
+      ['c.b', 'c.a'],
+      [`c.o.x = ${scalar()} AND c.b`, 'c.a'],
+    ]);
+    const more = one(['', '', ` AND ${sorted} ${one(['<', '>='])} ${scalar()}`, ' AND c.id > "3"']);
+    const order = `ORDER BY ${sorted}${one(['', ' DESC'])}`;
+    const query = `SELECT VALUE c.id FROM c WHERE ${fixed} = ${scalar()}${more} ${order}`;
+    const options = { itemCountMax: one([1, 3, 100]) };
+    expect(await rows(skipping, query, options), query).toEqual(await rows(plain, query, options));
+  }
+});
+
 test.each(seeds(20))('ranges of every kind, seed %i', async (seed) => {
   const random = randomSource(500 + seed);
   const one = <T>(list: readonly T[]): T => list[random(list.length)] as T;

@@ -66,7 +66,7 @@ function rangeBehind(before: Buffer, { from, to }: ScanAccess['range'], isDescen
   return low === undefined || high === undefined ? undefined : { from: low, to: high };
 }
 
-function flipped(bytes: Buffer): Buffer {
+export function flipped(bytes: Buffer): Buffer {
   return Buffer.from(bytes.map((byte) => ~byte));
 }
 
