@@ -19,7 +19,7 @@ import {
 import { DatabaseError } from '../../../errors/index.ts';
 import { type PartitionKey, parsePartitionKeyHeader, requireKey } from '../../../resource/index.ts';
 import { CooperativeScheduler } from '../../../runtime/index.ts';
-import { type BatchOperation, optionsOf } from '../http/batch-body.ts';
+import { type BatchOperation, idWithin, optionsOf } from '../http/batch-body.ts';
 import type { Service } from '../http/exchange.ts';
 import { headOfFailure } from '../http/failure.ts';
 import { decidedKeysOf, reasonToDecide } from './deciding.ts';
@@ -41,6 +41,8 @@ export interface Bulk {
   /** Once this holds, no further operation begins. */
   readonly isOvertaken: () => boolean;
 }
+
+type Item = string | undefined;
 
 /** An operation, and what decides how it runs. */
 interface Planned {
@@ -146,18 +148,37 @@ function plan({ service, scope }: Bulk, operations: readonly BatchOperation[]): 
   // If any operation has no explicit partition key, only the ids are compared. `[]` depends on the container.
   const areNamed = keys.every((key) => key !== undefined && key.length > 0);
   const reasons = reasonsToDecide({ service, scope }, operations);
+  const nameOf = (place: number, id: string | undefined): string | undefined =>
+    areNamed && id !== undefined ? `${JSON.stringify(keys[place])}\n${id}` : id;
+  let items = operations.map(({ id }, place) => nameOf(place, id));
+  // A replace that changes the id addresses two items, so the operations on both keep their order.
+  const newNames = operations.map(({ type, id, resourceBody }, place) => {
+    const newId = type === 'Replace' ? idWithin(resourceBody) : undefined;
+    return newId === undefined || newId === id ? undefined : nameOf(place, newId);
+  });
+  if (newNames.some((name) => name !== undefined)) items = joined(items, newNames);
   return operations.map((operation, place) => {
-    const [key, { id }] = [keys[place], operation];
+    const key = keys[place];
     const write =
       key && unlessInvalid(() => writeOf(operation, requireKey(record.definition.partitionKey, key)));
     return {
       place,
       operation,
       isSerial: reasons[place] !== undefined,
-      item: areNamed && id !== undefined ? `${JSON.stringify(key)}\n${id}` : id,
+      item: items[place],
       shared: write && { write, partition: partitionOfKey(record, write.partitionKey).number },
     };
   });
+}
+
+/** Gives one name to all items that are linked by a name and the `others` at its place. */
+function joined(names: readonly Item[], others: readonly Item[]): Item[] {
+  let all = [...names, ...others];
+  for (const place of names.keys()) {
+    const [kept, dropped] = [all[place], all[names.length + place]];
+    if (dropped !== undefined) all = all.map((name) => (name === dropped ? kept : name));
+  }
+  return all.slice(0, names.length);
 }
 
 /** An operation with an invalid key gets its error when it runs alone. */

@@ -84,7 +84,7 @@ export function optionsOf({
   };
 }
 
-function idWithin(item: Buffer): string | undefined {
+export function idWithin(item: Buffer): string | undefined {
   try {
     return item.length === 0 ? undefined : new JsonScanner(item).item().id;
   } catch {

@@ -45,10 +45,23 @@ const operation = fc
     pk: fc.constantFrom('a', 'b', 'c'),
     id: fc.integer({ min: 0, max: 15 }).map(String),
     n: fc.nat(9),
-    twist: fc.constantFrom('etag', 'key', 'arity', 'invalid', 'condition', ...Array(25).fill('none')),
+    twist: fc.constantFrom(
+      'etag',
+      'key',
+      'arity',
+      'invalid',
+      'condition',
+      'id',
+      'id',
+      ...Array(25).fill('none'),
+    ),
   })
   .map(({ type, pk, id, n, twist }) => {
-    const item = { id: twist === 'invalid' ? `${id}/` : id, pk: twist === 'key' ? 'other' : pk, n };
+    const item = {
+      id: { invalid: `${id}/`, id: `${n}` }[twist] ?? id,
+      pk: twist === 'key' ? 'other' : pk,
+      n,
+    };
     const patch = {
       operations: [{ op: twist === 'invalid' ? 'remove' : 'incr', path: n > 0 ? '/n' : '/m', value: 1 }],
       ...(twist === 'condition' && { condition: 'FROM c WHERE c.n > 4' }),
