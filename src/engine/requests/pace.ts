@@ -10,6 +10,8 @@ import { readTooLate } from './deadlines.ts';
 
 /** A scan that finds little returns what it has, and a continuation, after this share of its time. */
 const PAGE_TIME_SHARE = 0.6;
+/** After this share, a page no longer queues for slices, so that a busy process does not make it time out. */
+const HURRY_TIME_SHARE = 0.75;
 /** Optional index lookups end after this share. */
 const GATHERING_TIME_SHARE = 0.3;
 
@@ -47,10 +49,16 @@ export function beginPace(
   const budget = new WorkBudget(scheduler);
   const hasUsed = (share: number) =>
     runtime.monotonicMs() - (lease?.extraMs() ?? 0) > fromMs + share * (endMs - fromMs);
+  let hurriedTurn: (() => Promise<void>) | undefined;
+  const turn = (): Promise<void> => {
+    if (!hasUsed(HURRY_TIME_SHARE)) return budget.turn();
+    hurriedTurn ??= scheduler.beginBlocking();
+    return hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : hurriedTurn();
+  };
   return {
     startMs: () => startMs,
     hasUsed,
-    turn: () => (hasUsed(1) ? Promise.reject(readTooLate(operationTimeoutMs)) : budget.turn()),
+    turn,
     isOverdue: () => hasUsed(PAGE_TIME_SHARE),
     isLate: () => hasUsed(GATHERING_TIME_SHARE),
     compute: (units) => {

@@ -84,6 +84,16 @@ describe('a foreground task', () => {
     expect((await loop.run(10)).slice(-5, -1).map(({ length }) => length)).toEqual([8, 8, 8, 8]);
   });
 
+  test.each([
+    [1, 1],
+    [6, 3],
+  ])('among %d of its scheduler, gets %d pieces of a turn beside light requests', async (tasks, pieces) => {
+    const loop = new Loop();
+    const scans = loop.scheduler();
+    for (let task = 0; task < tasks; task++) void loop.task('a', 100, 0.25, scans);
+    expect((await loop.run(1.8))[50]).toHaveLength(pieces);
+  });
+
   test('lets queued work go first, until its claim is due', async () => {
     const loop = new Loop();
     loop.hasQueuedWork = true;

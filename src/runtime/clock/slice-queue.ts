@@ -30,6 +30,7 @@ const IDLE_MS = 0.04;
 /**
  * Other work lengthens a class's slices only by what it takes beyond `lightMs` of a turn. Longer slices let
  * more requests gather, which lengthens them again, so the class with the higher claims has the lower limit.
+ * Tasks that queue behind each other divide `lightMs`: a few busy clients would otherwise starve them all.
  */
 const GROWTH = { foreground: { lightMs: 2, sliceMsMax: 8 }, background: { lightMs: 0.75, sliceMsMax: 1 } };
 /** The weight of the latest turn in the mean time of other work. */
@@ -67,7 +68,7 @@ class Account {
   beginTurn(meanOtherMs: number): void {
     this.#claim = this.waiting.claim();
     const { lightMs, sliceMsMax } = this.#growth;
-    this.#leftMs = Math.min(sliceMsMax, this.#claim * (meanOtherMs - lightMs));
+    this.#leftMs = Math.min(sliceMsMax, this.#claim * (meanOtherMs - lightMs / this.waiting.crowd()));
   }
 
   /** The limit keeps one long turn from being followed by many slices in a row. */

@@ -15,6 +15,8 @@ const QUANTUM_MS = 64;
 export interface Waiting {
   /** How many lanes or jobs wait. */
   readonly count: number;
+  /** How many tasks share the slices that one alone would get. */
+  crowd(): number;
   /** The milliseconds that the class needs now for each millisecond of other work; 0 if nothing waits. */
   claim(): number;
   resumeNext(sliceMs: number): void;
@@ -41,6 +43,10 @@ export class Lanes implements Waiting {
       if (lane.push(resume) === 1) this.#lanes.push(lane);
       this.#onWaiting();
     });
+  }
+
+  crowd(): number {
+    return this.#lanes.reduce((most, { length }) => Math.max(most, length), 1);
   }
 
   claim(): number {
@@ -90,6 +96,11 @@ export class BackgroundJobs implements Waiting {
       this.#waiting.splice(place, 0, { job, resume });
       this.#onWaiting();
     });
+  }
+
+  /** The first job runs until it ends, and the claims grow with the backlog. */
+  crowd(): number {
+    return 1;
   }
 
   /** The highest claim counts, also for the jobs ahead of its own. */
