@@ -112,7 +112,10 @@ function rateTable(parts) {
   const columns = [
     ['Server', ({ name }) => name],
     ['Regions or replicas', ({ copies }) => copies],
-    ['Operations a second', ({ rate }) => number(Math.round(rate / 100) * 100, 0)],
+    [
+      'Operations a second',
+      ({ rate, isMet }) => `${isMet ? '' : 'fails at '}${number(Math.round(rate / 100) * 100, 0)}`,
+    ],
     ['Read P99 ms', ({ readP99Ms }) => number(readP99Ms, 1)],
     ['Upsert P99 ms', ({ writeP99Ms }) => number(writeP99Ms, 1)],
     ['Upsert P50 ms', ({ writeP50Ms }) => number(writeP50Ms, 1)],

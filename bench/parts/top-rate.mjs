@@ -63,16 +63,16 @@ function serversOf(regions, items, installed) {
   return servers;
 }
 
+/** The first step that passes, or else the last. */
 async function search(load, name) {
   await load.fill();
   await load.runFlatOut();
-  for (let rate = STEP * (await load.runFlatOut()); rate >= RATE_MIN; rate *= STEP) {
+  for (let rate = STEP * (await load.runFlatOut()); ; rate *= STEP) {
     const step = await load.runAt(rate);
     const p99s = `P99 ${number(step.readP99Ms, 1)} and ${number(step.writeP99Ms, 1)} ms`;
     process.stderr.write(`  ${name} at ${number(rate, 0)}: ${p99s} in ${number(step.seconds, 0)} s\n`);
-    if (step.isMet) return { rate, ...step };
+    if (step.isMet || STEP * rate < RATE_MIN) return { rate, ...step };
   }
-  return { rate: 0 };
 }
 
 class MixedLoad {
