@@ -2,6 +2,7 @@
  * Measures what each event of outages/events.ts costs default clients, and prints the table of
  * docs/operating/cluster-failures.md. `OUTAGES` has the names of events and set-ups; without any, all run.
  */
+import { execSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { awaitHealth, EVENTS, leadToFirstRegion } from './outages/events.ts';
 import { startHaproxySetUp } from './outages/haproxy-set-up.ts';
@@ -76,7 +77,8 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     closers.push(() => clients.stdin.end());
     if (!isMongod) await setUp.manage('PATCH', '/account', { rateLimit: false, balancing: false });
     load = commandsOf(clients);
-    await load('create', setUp.account);
+    // The machines of the set-up have another PATH.
+    await load('create', { ...setUp.account, java: `${execSync('command -v java')}`.trim() });
   });
   afterAll(async () => {
     for (const close of closers.reverse()) await close({ keepsFiles: passed < events.length });
@@ -88,8 +90,9 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     await recover(event);
     const prepared = isMongod ? undefined : await event.prepare?.(setUp);
     if (!isMongod) await leadToFirstRegion(setUp);
-    const keepsConnections = event.isPlanned && !event.stopsNodes?.(setUp);
-    await load('begin', { isBusy: !isMongod && (keepsConnections || event.cutsBusyClients) });
+    const keepsConnections = event.isPlanned && !event.stopsNodes;
+    const isBusy = !isMongod && (keepsConnections || event.cutsBusyClients);
+    await load('begin', { isBusy, hasJava: !isMongod && event.isPlanned });
     try {
       await event[isMongod ? 'mongod' : 'strike'](setUp, () => load('progress'), prepared);
       await recover();

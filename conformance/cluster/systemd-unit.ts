@@ -32,7 +32,8 @@ export async function startScript(path: string, read: (path: string) => Promise<
     .split(' ')
     .map((word) => word.replace(/\$\{(\w+)\}/g, (_all, name) => env[name]));
   const [mode = '0755'] = all('StateDirectoryMode');
-  const groups = isDynamic ? '--clear-groups' : '--init-groups';
+  const [added] = all('SupplementaryGroups');
+  const groups = added ? `--groups ${added}` : isDynamic ? '--clear-groups' : '--init-groups';
   const lines = [
     `install -d -o ${user} -m 0500 ${credentials}`,
     ...all('LoadCredential').map((pair) => {

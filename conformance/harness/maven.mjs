@@ -61,6 +61,13 @@ export const javaCommand = (classPath, ...argv) => [
   ...argv,
 ];
 
+/** The class path of Cassandra's Java driver, without Azure's extension, which would replace its defaults. */
+export function plainCassandraDriver() {
+  const libraries = mavenLibraries('cassandra-java');
+  const jars = readdirSync(libraries).filter((name) => !name.includes('azure-cosmos-cassandra'));
+  return jars.map((name) => join(libraries, name));
+}
+
 /** Without these flags, the JDK warns of Netty's native code and memory access. */
 export const NETTY_FLAGS = ['--enable-native-access=ALL-UNNAMED', '--sun-misc-unsafe-memory-access=allow'];
 

@@ -1,13 +1,17 @@
 /** Default clients of the five APIs. Each write adds 1 under its own id, so `counts` shows a loss or a repeat. */
+import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { createInterface } from 'node:readline';
 import { CosmosClient } from '@azure/cosmos';
 import { TableClient } from '@azure/data-tables';
 import cassandra from 'cassandra-driver';
 import { MongoClient } from 'mongodb';
 import { authenticatorFor, gremlin, submit } from '../../harness/gremlin.mjs';
+import { javaCommand, NETTY_FLAGS, plainCassandraDriver } from '../../harness/maven.mjs';
 
 /** Gives each container four ranges, and so some in every shard. */
 const THROUGHPUT = 24_000;
+const CQL_WRITE = 'UPDATE outagesc.items SET n = n + 1 WHERE pk = ? AND id = ?';
 
 const countsOf = (item) => Object.entries(item).filter(([name]) => /^w\d+$/.test(name));
 
@@ -56,7 +60,6 @@ export const CLIENTS = {
       ...(ca && { sslOptions: { ca: readFileSync(ca), servername: contactPoint.split(':')[0] } }),
     });
     const run = async (text, ...values) => (await client.execute(text, values, { prepare: true })).rows;
-    const write = (pk, id) => run('UPDATE outagesc.items SET n = n + 1 WHERE pk = ? AND id = ?', pk, id);
     return {
       async create() {
         const replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}";
@@ -66,7 +69,7 @@ export const CLIENTS = {
             `WITH cosmosdb_provisioned_throughput = ${THROUGHPUT}`,
         );
       },
-      write,
+      write: (pk, id) => run(CQL_WRITE, pk, id),
       read: (pk) => run('SELECT n FROM outagesc.items WHERE pk = ? LIMIT 1', pk),
       counts: async (pk) =>
         (await run('SELECT id, n FROM outagesc.items WHERE pk = ?', pk)).map(({ id, n }) => [id, Number(n)]),
@@ -112,3 +115,27 @@ export const CLIENTS = {
     };
   },
 };
+
+/** Cassandra's Java driver waits only 2 s for a reply. This client takes one write at a time. */
+export function javaWriter(account) {
+  const { contactPoint, localDataCenter, username, password } = account.apis.cassandra;
+  const source = `${import.meta.dirname}/JavaWriter.java`;
+  const [, ...argv] = javaCommand(plainCassandraDriver(), ...NETTY_FLAGS, source, CQL_WRITE);
+  argv.push(...contactPoint.split(':'), localDataCenter, username, password);
+  if (account.ca) argv.push(account.ca);
+  const child = spawn(account.java, argv, { stdio: ['pipe', 'pipe', 'inherit'] });
+  const answers = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
+  const auditor = CLIENTS.Cassandra(account);
+  return {
+    async write(pk, id) {
+      child.stdin.write(`${pk} ${id}\n`);
+      const { value: error = 'Java has exited' } = await answers.next();
+      if (error !== '') throw new Error(error);
+    },
+    counts: auditor.counts,
+    close() {
+      child.stdin.end();
+      return auditor.close();
+    },
+  };
+}

@@ -60,7 +60,7 @@ async function freeze(setUp, names, outlast): Promise<void> {
   await outlast().finally(() => signalAll(setUp, names, 'CONT'));
 }
 
-export async function restart(setUp, node): Promise<void> {
+async function restart(setUp, node): Promise<void> {
   await setUp.signal(node, 'TERM');
   await setUp.start(node);
   await until(`${node} to be warm`, () => setUp.passes(node, '/warm'));
@@ -104,7 +104,7 @@ export const EVENTS = {
   stop: {
     title: 'A node with clients is stopped',
     isPlanned: true,
-    stopsNodes: () => true,
+    stopsNodes: true,
     needsPlacement: true,
     async strike(setUp, outlast) {
       await setUp.signal(setUp.nodes[0], 'TERM');
@@ -122,7 +122,7 @@ export const EVENTS = {
   roll: {
     title: "A region's nodes restart in turn",
     isPlanned: true,
-    stopsNodes: () => true,
+    stopsNodes: true,
     needsPlacement: true,
     async strike(setUp) {
       for (const node of firstRegion(setUp)) await restart(setUp, node);
@@ -135,7 +135,7 @@ export const EVENTS = {
   'restart-region': {
     title: "A region's only node restarts",
     isPlanned: true,
-    stopsNodes: () => true,
+    stopsNodes: true,
     prepare: (setUp) => runAlone(setUp, setUp.nodes[0]),
     async strike(setUp, outlast) {
       const [only, other] = firstRegion(setUp);
@@ -148,10 +148,13 @@ export const EVENTS = {
   certificates: {
     title: 'Certificates are renewed and revoked',
     isPlanned: true,
-    stopsNodes: (setUp) => setUp.restartsForCertificates,
     async strike(setUp) {
-      await setUp.renewCertificates();
-      await setUp.renewCertificates('--revoke');
+      const reloads = () => setUp.nodes.map((node) => setUp.logOf(node).split('was reloaded').length);
+      for (const flags of [[], ['--revoke']]) {
+        const before = reloads();
+        await setUp.renewCertificates(...flags);
+        await until('the reloads', () => reloads().every((count, at) => count > before[at]));
+      }
     },
   },
   'hand-over': {

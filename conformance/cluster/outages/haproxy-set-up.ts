@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { vi } from 'vitest';
 import { apiConnections } from '../../../src/server/index.ts';
 import { createMachines, SET_UP } from '../documented-set-up.ts';
-import { restart } from './events.ts';
 
 const NODES = { 'West-US': ['us-1', 'us-2'], 'North-Europe': ['eu-1', 'eu-2'] };
 const PORTS = { mongo: 10_255, cassandra: 10_351, gremlin: 8_901, table: 8_902 };
@@ -63,16 +62,12 @@ export async function startHaproxySetUp(onClose) {
         await machines.shell('eu-2', `${curl(body)} ${flags} http://127.0.0.1:8090${target}`),
       );
     },
-    /** The systemd unit hands a node a copy of its file, so each one restarts. */
-    restartsForCertificates: true,
+    logOf: (name) => readFileSync(`${machines.path}/logs/${name}-${unitOf(name)}.log`, 'utf8'),
     async renewCertificates(...flags) {
       await machines.shell('admin', `orrery cluster credentials ./prod ${flags.join(' ')}`);
-      for (const [region, nodes] of Object.entries(NODES)) {
-        for (const node of nodes) {
+      for (const [region, nodes] of Object.entries(NODES))
+        for (const node of nodes)
           await machines.shell('admin', `scp prod/${region}.json ${node}.internal:/etc/orrery/region.json`);
-          await restart(this, node);
-        }
-      }
     },
   };
 }

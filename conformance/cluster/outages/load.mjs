@@ -5,10 +5,11 @@
  * at a key until a request succeeds. So its longest pause is that of the slowest shard.
  *
  * In some events, each of `BUSY_APIS` also has a *busy* client, whose callers write without a pause.
+ * In planned events, Cassandra's Java driver writes too.
  */
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { CLIENTS } from './clients.mjs';
+import { CLIENTS, javaWriter } from './clients.mjs';
 
 const KEYS = 8;
 const THINK_MS = 200;
@@ -111,7 +112,7 @@ const COMMANDS = {
   },
 
   /** New clients have no back-off from an earlier event. */
-  async begin({ isBusy }) {
+  async begin({ isBusy, hasJava }) {
     round++;
     const keysOf = (owner) => Array.from({ length: KEYS }, (_, n) => `${owner}-${round}-${n}`);
     const paced = (api, kind) => new Lane(api, kind, CLIENTS[api](account), keysOf('key'), THINK_MS);
@@ -121,6 +122,7 @@ const COMMANDS = {
       for (let caller = 0; caller < BUSY_CALLERS; caller++)
         lanes.push(new Lane(`Busy ${api}`, 'write', client, keysOf(`busy${caller}`), 0));
     }
+    if (hasJava) lanes.push(new Lane('Java CQL', 'write', javaWriter(account), keysOf('java'), THINK_MS));
     const writers = lanes.filter(({ kind, client }) => kind === 'write' && client.seed);
     await Promise.all(writers.flatMap(({ client, keys }) => keys.map(client.seed)));
     for (const lane of lanes) lane.running = lane.run();

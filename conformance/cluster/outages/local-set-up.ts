@@ -1,6 +1,6 @@
 /** The cluster of `orrery cluster up`: two write regions of two nodes, which share one PostgreSQL. */
 import { execFile, spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
@@ -31,8 +31,6 @@ export async function startLocalSetUp(onClose) {
   const program = (name) => workspace.programs.get(name);
   const names = [...workspace.programs.keys()];
   const nodeOf = (wanted) => nodes.all.find(({ name }) => name === wanted);
-  const credentials = (...flags) =>
-    run(process.execPath, [ENTRY, 'cluster', 'credentials', `${path}/credentials`, ...flags]);
   return {
     account: { endpoint, apis, key: WELL_KNOWN_KEY },
     spawnLoad: () => spawn(process.execPath, [LOAD], { stdio: ['pipe', 'pipe', 'inherit'] }),
@@ -61,16 +59,8 @@ export async function startLocalSetUp(onClose) {
       if (!response.ok) throw new Error(`${method} ${target}: ${await response.text()}`);
       return response.json();
     },
-    /** The nodes read their files again by themselves. */
-    async renewCertificates(...flags) {
-      const reloads = async () => {
-        const script = 'for name; do grep -c "was reloaded" "$name.log" || true; done';
-        const { stdout } = await run('sh', ['-c', script, 'sh', ...this.nodes], { cwd: `${path}/logs` });
-        return stdout.trim().split('\n').map(Number);
-      };
-      const before = await reloads();
-      await credentials(...flags);
-      await workspace.until('the reloads', async () => (await reloads()).every((n, at) => n > before[at]));
-    },
+    logOf: (name) => readFileSync(`${path}/logs/${name}.log`, 'utf8'),
+    renewCertificates: (...flags) =>
+      run(process.execPath, [ENTRY, 'cluster', 'credentials', `${path}/credentials`, ...flags]),
   };
 }

@@ -6,8 +6,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -15,7 +14,7 @@ import cassandra from 'cassandra-driver';
 import { cacheFolder, runStep } from '../../harness/client-suite.mjs';
 import { createGraph, KEY } from '../../harness/gremlin.mjs';
 import { startLocalCluster } from '../../harness/local-cluster.mjs';
-import { javaCommand, mavenLibraries, NETTY_FLAGS } from '../../harness/maven.mjs';
+import { javaCommand, NETTY_FLAGS, plainCassandraDriver } from '../../harness/maven.mjs';
 import { installRequirements, pythonWith } from '../../harness/python.mjs';
 import { requireToolchain } from '../../harness/requirements.mjs';
 import { installTinkerPop } from '../../harness/tinkerpop.mjs';
@@ -27,17 +26,14 @@ function installPrograms() {
   requireToolchain('go');
   const gocql = join(cacheFolder('handover'), 'gocql');
   runStep(FOLDER, 'go', 'build', '-o', gocql, '.');
-  const libraries = mavenLibraries('cassandra-java');
-  // Azure's extension would replace the driver's defaults.
-  const jars = readdirSync(libraries).filter((name) => !name.includes('azure-cosmos-cassandra'));
   const java = (classPath, file) =>
-    javaCommand([classPath], ...NETTY_FLAGS, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', file);
+    javaCommand(classPath, ...NETTY_FLAGS, '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn', file);
   const requirements = new URL('../gremlin-python/requirements.txt', import.meta.url);
   return {
-    'Cassandra, Java': java(jars.map((name) => join(libraries, name)).join(delimiter), 'CqlWriter.java'),
+    'Cassandra, Java': java(plainCassandraDriver(), 'CqlWriter.java'),
     'Cassandra, Python': [pythonWith('cassandra.cluster', 'python3-cassandra'), '-B', 'writer.py', 'cql'],
     'Cassandra, Go': [gocql],
-    'Gremlin, Java': java(installTinkerPop(), 'GremlinWriter.java'),
+    'Gremlin, Java': java([installTinkerPop()], 'GremlinWriter.java'),
     'Gremlin, Python': [installRequirements('gremlin-python', requirements), '-B', 'writer.py', 'gremlin'],
   };
 }
