@@ -47,6 +47,8 @@ export interface ShardTerm {
 }
 
 const POLL_MS = 250;
+/** A standby polls more often for a moment after a leader has left, because requests wait for the next. */
+const HANDOVER = { pollMs: 30, forMs: 1_500 };
 /**
  * The pause between polls while a live node reports that it leads. `noteLeaders` cuts it short when that
  * ends.
@@ -90,6 +92,7 @@ export class Shard {
   #isMisplaced = false;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
   #wasLed = false;
+  #hurryUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ShardOptions) {
     const { runtime, logger, region } = options.shared;
@@ -97,7 +100,10 @@ export class Shard {
     this.#standby = new StandbySlot(options);
     this.log = shardLogOf(options.account.state, options.number);
     this.#name = `region ${region}, shard ${options.number}`;
-    const pauseMs = () => (this.#isLed() ? LED_POLL_MS : POLL_MS);
+    const pauseMs = () => {
+      if (this.#isLed()) return LED_POLL_MS;
+      return runtime.monotonicMs() < this.#hurryUntilMs && this.reachesLog ? HANDOVER.pollMs : POLL_MS;
+    };
     const report = options.supervision?.onProblem ?? problemReporter(logger, this.#name);
     this.#loop = new Loop(runtime, pauseMs, () => this.#campaign(), report);
   }
@@ -150,7 +156,9 @@ export class Shard {
   noteLeaders(): void {
     const wasLed = this.#wasLed;
     this.#wasLed = this.#isLed();
-    if (wasLed && !this.#wasLed && this.#standby.isRunning) this.#loop.wake();
+    if (!wasLed || this.#wasLed || !this.#standby.isRunning) return;
+    this.#hurryUntilMs = this.#options.shared.runtime.monotonicMs() + HANDOVER.forMs;
+    this.#loop.wake();
   }
 
   /** Whether the term is about to end by plan. New connections then go to another shard's APIs. */
@@ -171,7 +179,7 @@ export class Shard {
     this.#options.members.announce();
   }
 
-  /** Lets its clients leave. Then flushes, and releases the log. */
+  /** Lets its clients leave. Then releases the log. */
   resign(): void {
     const [term, endTerm, { runtime }] = [this.#term, this.#endTerm, this.#options.shared];
     if (term === undefined || this.#resignedTerms.has(term)) return;
@@ -201,6 +209,12 @@ export class Shard {
   #isLed(): boolean {
     const { members, origin, number } = this.#options;
     return members.leaseholderOf(origin, number) !== undefined;
+  }
+
+  #hasSuccessor(): boolean {
+    const { members, shared, address, home } = this.#options;
+    const peers = members.live().filter((node) => node.region === shared.region && node.address !== address);
+    return home.follow !== undefined && peers.some((node) => !members.isLeaving(node.address));
   }
 
   async #campaign(): Promise<void> {
@@ -326,7 +340,10 @@ export class Shard {
         // The last flush waits for appends that a failed log never makes durable, so abandon it then.
         const { region } = local;
         void leadership.log.failed.then(() => region?.abandon());
-        await shard.close();
+        await shard.drain();
+        const isIdle = local.region !== undefined && !local.isAnswering && !local.apis?.hasCommands;
+        // A successor has a store of its own, and its clients would wait for the flush of this one.
+        await (isIdle && this.#hasSuccessor() ? local.kill() : local.close());
         return;
       }
       await local.kill().catch(() => undefined);

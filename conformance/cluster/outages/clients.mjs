@@ -11,6 +11,8 @@ import { javaCommand, NETTY_FLAGS, plainCassandraDriver } from '../../harness/ma
 
 /** Gives each container four ranges, and so some in every shard. */
 const THROUGHPUT = 24_000;
+/** A configuration without handlers, so that Java's driver logs nothing. */
+const QUIET = '-Djava.util.logging.config.file=/dev/null';
 const CQL_WRITE = 'UPDATE outagesc.items SET n = n + 1 WHERE pk = ? AND id = ?';
 
 const countsOf = (item) => Object.entries(item).filter(([name]) => /^w\d+$/.test(name));
@@ -120,7 +122,7 @@ export const CLIENTS = {
 export function javaWriter(account) {
   const { contactPoint, localDataCenter, username, password } = account.apis.cassandra;
   const source = `${import.meta.dirname}/JavaWriter.java`;
-  const [, ...argv] = javaCommand(plainCassandraDriver(), ...NETTY_FLAGS, source, CQL_WRITE);
+  const [, ...argv] = javaCommand(plainCassandraDriver(), ...NETTY_FLAGS, QUIET, source, CQL_WRITE);
   argv.push(...contactPoint.split(':'), localDataCenter, username, password);
   if (account.ca) argv.push(account.ca);
   const child = spawn(account.java, argv, { stdio: ['pipe', 'pipe', 'inherit'] });

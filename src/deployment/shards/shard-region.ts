@@ -102,11 +102,10 @@ export class ShardRegion {
     return this.#server?.serve(call) ?? Promise.resolve('unreached');
   }
 
-  /** Finishes the calls in flight, then flushes and closes. Later calls wait for the next leader. */
-  async close(): Promise<void> {
+  /** Finishes the calls in flight. Later calls wait for the next leader. */
+  async drain(): Promise<void> {
     await this.local.region?.drain();
     await this.#server?.drain();
-    await this.local.close();
   }
 }
 

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 const IDS = Array.from({ length: 24 }, (_, index) => `item-${index}`);
@@ -95,4 +95,19 @@ test('a node whose log fails during a handover returns to its place', () =>
     cluster.logs.A.regainQuorum({ byFailover: true });
     await cluster.until(() => cluster.isSettled());
     await writeUntil(() => true);
+  }));
+
+test('a leader hands a shard over without a flush, and its standby leads at once', () =>
+  play(2, ['A1', 'A2'], async (cluster, writeUntil) => {
+    const old = cluster.leader('A');
+    const shard = cluster.running.get(old).node.shards.get(0);
+    await writeUntil(() => true);
+    await cluster.client(old).upsert({ id: IDS[0], value: 'unflushed' });
+    const flush = vi.spyOn(shard.term.local.region, 'close');
+    shard.resign();
+    await cluster.sleep(150);
+    expect([undefined, old]).not.toContain(cluster.leader('A'));
+    expect(flush).not.toHaveBeenCalled();
+    expect(await cluster.items(old)).toContainEqual(expect.objectContaining({ value: 'unflushed' }));
+    await writeUntil(() => shard.isWarm);
   }));
