@@ -4,6 +4,7 @@ import { measureCassandra } from './apis/cassandra.mjs';
 import { measureGremlin } from './apis/gremlin.mjs';
 import { measureGridFs } from './apis/gridfs.mjs';
 import { measureMongo, measureReplicaSet } from './apis/mongo.mjs';
+import { measureDocuments } from './apis/mongo-documents.mjs';
 import { measureTransactions } from './apis/mongo-transactions.mjs';
 import { measureTable } from './apis/table.mjs';
 import { measureYcsb } from './apis/ycsb.mjs';
@@ -89,6 +90,7 @@ export const RATIOS = {
   ),
   mongo20000: compared((run) => measureMongo(run.sized(20_000), run)),
   mongo200000: compared((run) => measureMongo(run.sized(200_000), run)),
+  mongoDocuments: timed(measureDocuments, 'rows', 'baseline', 'scale'),
   ordersBesideWrites: onPostgres((run) => measureNoSqlBesideWrites(run.sized(20_000), run)),
   mongoBesideWrites: compared((run) => measureMongoBesideWrites(run.sized(20_000), run)),
   replicaSet: compared((run) => measureReplicaSet(run.sized(20_000), run)),
