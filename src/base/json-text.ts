@@ -2,15 +2,15 @@
  * Navigates the bytes of JSON text, for callers that need too little of it to pay for `JSON.parse`. Nothing
  * is validated: the text must be JSON in UTF-8. Positions are byte offsets, and ends are exclusive.
  */
+import { NumberReader } from './fields/number-reader.ts';
 import type { Json } from './json.ts';
 
 const SPACE = 0x20;
 const QUOTE = 0x22;
 const COMMA = 0x2c;
-const MINUS = 0x2d;
-const POINT = 0x2e;
-const ZERO = 0x30;
+const OPENING_BRACKET = 0x5b;
 const BACKSLASH = 0x5c;
+const CLOSING_BRACKET = 0x5d;
 const OPENING_BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
 /** The bit in which brackets differ from braces. */
@@ -21,8 +21,10 @@ const LITERALS = new Map([true, false, null].map((value) => [String(value).charC
 
 /** This many bytes of a string are scanned in a loop, which costs as much as one call of `indexOf`. */
 const NEAR = 48;
-/** The most digits that a double holds exactly. */
-const DIGITS_MAX = 15;
+/** The same for an array of numbers, whose search takes three calls. */
+const NEAR_NUMBERS = 192;
+
+const numbers = new NumberReader();
 
 /** The first offset from `from` on that is not white space. */
 export function behindSpace(text: Buffer, from: number): number {
@@ -98,10 +100,29 @@ export function endOfValueBefore(text: Buffer, from: number, limit: number): num
     const byte = text[at] as number;
     at = byte === QUOTE ? endOfString(text, at) : at + 1;
     const brace = byte | BRACE_BIT;
-    if (brace === OPENING_BRACE) depth++;
-    else if (brace === CLOSING_BRACE && --depth === 0) return at;
+    if (brace === OPENING_BRACE) {
+      depth++;
+      if (byte === OPENING_BRACKET) at = behindNumbers(text, at, limit);
+    } else if (brace === CLOSING_BRACE && --depth === 0) return at;
   }
   return -1;
+}
+
+/**
+ * Passes the first elements of an array, as far as no string or container is left open. For a vector, that is
+ * up to its closing bracket or to `limit`.
+ */
+function behindNumbers(text: Buffer, from: number, limit: number): number {
+  const near = Math.min(from + NEAR_NUMBERS, limit);
+  for (let at = from; at < near; at++) {
+    const byte = text[at] as number;
+    if (byte === QUOTE || (byte | BRACE_BIT) >= OPENING_BRACE) return at;
+  }
+  const rest = text.subarray(near, limit);
+  const closing = rest.indexOf(CLOSING_BRACKET);
+  // An object without a quote is empty, and so ends before the array does.
+  const inner = closing < 0 ? rest : rest.subarray(0, closing);
+  return inner.includes(QUOTE) || inner.includes(OPENING_BRACKET) ? near : near + inner.length;
 }
 
 /** Visits the members of an object in the order of the text. */
@@ -174,29 +195,6 @@ export function valueIn(text: Buffer, from: number, to: number): Json {
   if (literal !== undefined) return literal;
   if (text[from] === QUOTE || isNestedAt(text, from))
     return JSON.parse(text.toString('utf8', from, to)) as Json;
-  const number = shortNumberIn(text, from, to);
-  return Number.isNaN(number) ? Number(text.toString('latin1', from, to)) : number;
-}
-
-/**
- * Parses a number with few digits and no exponent; NaN for any other. Its digits and a power of ten are exact
- * as doubles, so their quotient is correctly rounded (Clinger, 1990).
- */
-function shortNumberIn(text: Buffer, from: number, to: number): number {
-  const isNegative = text[from] === MINUS;
-  let at = isNegative ? from + 1 : from;
-  if (to - at > DIGITS_MAX) return Number.NaN;
-  let digits = 0;
-  let scale = 0;
-  for (; at < to; at++) {
-    const byte = text[at] as number;
-    if (byte === POINT) scale = 1;
-    else if (byte < ZERO || byte > ZERO + 9) return Number.NaN;
-    else {
-      digits = digits * 10 + byte - ZERO;
-      scale *= 10;
-    }
-  }
-  const size = scale === 0 ? digits : digits / scale;
-  return isNegative ? -size : size;
+  numbers.read(text, undefined, from, 1);
+  return numbers.values[0] as number;
 }

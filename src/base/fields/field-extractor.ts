@@ -14,6 +14,10 @@ export interface ExtractorOptions {
   readonly withLongs?: boolean;
   /** Numbers come out as from `parseExact`. */
   readonly isExact?: boolean;
+  /** The top-level members of a result come in the order of the text. */
+  readonly keepsOrder?: boolean;
+  /** May decode the long array or object at `from`, of the member `name`. It can leave out parts. */
+  readonly readLong?: ((name: string, text: Buffer, from: number) => Json | undefined) | undefined;
   /** Replaces the process's kernel, for tests and benchmarks. With null, only the scalar search runs. */
   readonly simd?: SimdSearch | null;
 }
@@ -21,8 +25,8 @@ export interface ExtractorOptions {
 const QUOTE = 0x22;
 const OPENING_BRACE = 0x7b;
 const OPENING_BRACKET = 0x5b;
-/** An array of this many bytes may be a vector. */
-const VECTOR_BYTES_MIN = 256;
+/** An array of this many bytes may be a vector, and `JSON.parse` is the fastest for a shorter value. */
+const LONG_VALUE_BYTES = 256;
 /** Shorter texts hold no long. */
 const LONG_LENGTH_MIN = 16;
 /** `readSteps` decodes a longer value in steps. */
@@ -38,6 +42,9 @@ export class FieldExtractor {
   readonly #tree: FieldTree | undefined;
   readonly #withLongs: boolean;
   readonly #isExact: boolean;
+  /** With `keepsOrder`: the top-level nodes, in the order that they had in the last text. */
+  readonly #order: FieldNode[] | undefined;
+  readonly #readLong: ExtractorOptions['readLong'];
   readonly #simd: SimdSearch | null;
   #expected: readonly Buffer[] = [];
   /** The index after that of the last expected text that was read. */
@@ -49,11 +56,19 @@ export class FieldExtractor {
 
   constructor(
     paths: readonly FieldPath[],
-    { withLongs = false, isExact = false, simd = sharedSimd() }: ExtractorOptions = {},
+    {
+      withLongs = false,
+      isExact = false,
+      keepsOrder = false,
+      readLong,
+      simd = sharedSimd(),
+    }: ExtractorOptions = {},
   ) {
     this.#tree = fieldTreeOf(paths);
     this.#withLongs = withLongs;
     this.#isExact = isExact;
+    this.#order = keepsOrder ? this.#tree?.root.children.slice() : undefined;
+    this.#readLong = readLong;
     this.#simd = simd;
   }
 
@@ -113,7 +128,8 @@ export class FieldExtractor {
   }
 
   /** `values` has the values by node index, if they are already decoded. */
-  #object({ children }: FieldNode, text: Buffer, spans: Spans, base: number, values?: Json[]): JsonObject {
+  #object(node: FieldNode, text: Buffer, spans: Spans, base: number, values?: Json[]): JsonObject {
+    const children = node.index === 0 && this.#order ? inTextOrder(this.#order, spans, base) : node.children;
     const object: JsonObject = {};
     for (let place = 0; place < children.length; place++) {
       const child = children[place] as FieldNode;
@@ -123,7 +139,12 @@ export class FieldExtractor {
       if (child.children.length > 0 && text[start] === OPENING_BRACE)
         value = this.#object(child, text, spans, base, values);
       else if (values !== undefined) value = values[child.index] as Json;
-      else value = this.#value(text, start, spans[base + 2 * child.index + 1] as number);
+      else {
+        const end = spans[base + 2 * child.index + 1] as number;
+        const isLong = end - start >= LONG_VALUE_BYTES && isNestedAt(text, start);
+        value =
+          (isLong ? this.#readLong?.(child.name, text, start) : undefined) ?? this.#value(text, start, end);
+      }
       if (child.name !== '__proto__') object[child.name] = value;
       else Object.defineProperty(object, child.name, { value, enumerable: true, writable: true });
     }
@@ -133,7 +154,7 @@ export class FieldExtractor {
   #value(text: Buffer, from: number, to: number): Json {
     if (text[from] === QUOTE) return shortStringIn(text, from + 1, to - 1) ?? valueIn(text, from, to);
     if (this.#isExact) return parseExact(text.toString('utf8', from, to));
-    const isLongArray = to - from >= VECTOR_BYTES_MIN && text[from] === OPENING_BRACKET;
+    const isLongArray = to - from >= LONG_VALUE_BYTES && text[from] === OPENING_BRACKET;
     const numbers = isLongArray ? numberArrayIn(text, from) : undefined;
     if (numbers !== undefined) return numbers;
     if (!this.#withLongs || to - from < LONG_LENGTH_MIN) return valueIn(text, from, to);
@@ -145,4 +166,19 @@ export class FieldExtractor {
     if (this.#isExact) return parseExact(text);
     return this.#withLongs ? parseWithLongs(text) : (JSON.parse(text) as Json);
   }
+}
+
+/** Sorts the nodes in place by where their values start. The items of a scan mostly share one order. */
+function inTextOrder(nodes: FieldNode[], spans: Spans, base: number): FieldNode[] {
+  let last = 0;
+  for (const { index } of nodes) {
+    const start = spans[base + 2 * index] as number;
+    if (start === 0) continue;
+    if (start < last)
+      return nodes.sort(
+        (a, b) => (spans[base + 2 * a.index] as number) - (spans[base + 2 * b.index] as number),
+      );
+    last = start;
+  }
+  return nodes;
 }

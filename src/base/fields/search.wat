@@ -93,6 +93,7 @@
   (func $searchText (param $text i32) (param $end i32) (param $spans i32) (result i32)
     (local $quote v128) (local $backslash v128) (local $comma v128)
     (local $opening v128) (local $closing v128) (local $braceBit v128) (local $bytes v128)
+    (local $lastLetter v128)
     ;; The four quarters of the block.
     (local $a v128) (local $b v128) (local $c v128) (local $d v128)
     (local $block i32) (local $at i32) (local $shift i64)
@@ -113,6 +114,8 @@
     (local.set $closing (i8x16.splat (i32.const 0x7d)))
     ;; The bit in which brackets differ from braces.
     (local.set $braceBit (i8x16.splat (i32.const 0x20)))
+    ;; With that bit, all brackets and braces lie above the letter z.
+    (local.set $lastLetter (i8x16.splat (i32.const 0x7a)))
     (local.set $block (local.get $text))
 
     (loop $blocks
@@ -222,7 +225,19 @@
         (if (i64.eqz (local.get $bit))
           (then
             (local.set $block (i32.add (local.get $block) (i32.const 64)))
-            (br $blocks)))
+            (br_if $blocks
+              (i32.or (i32.eqz (local.get $depth))
+                (i64.ne (i64.or (local.get $quotes) (local.get $brackets)) (i64.const 0))))
+            ;; The block had no string and no bracket, as in a vector: pass the rest of its numbers quickly.
+            (loop $numbers
+              (local.set $bytes (v128.load (local.get $block)))
+              (br_if $blocks
+                (v128.any_true
+                  (v128.or
+                    (i8x16.eq (local.get $bytes) (local.get $quote))
+                    (i8x16.gt_s (v128.or (local.get $bytes) (local.get $braceBit)) (local.get $lastLetter)))))
+              (local.set $block (i32.add (local.get $block) (i32.const 16)))
+              (br $numbers))))
         (local.set $shift (i64.ctz (local.get $bit)))
         (local.set $marks (i64.and (local.get $marks) (i64.shl (i64.const -2) (local.get $shift))))
         (local.set $at (i32.add (local.get $block) (i32.wrap_i64 (local.get $shift))))
