@@ -4,7 +4,7 @@ import type { ReplicatedEntries } from '../account/index.ts';
 import type { RegionMetrics, RegionStatus, WriteCount } from '../api/management/index.ts';
 import type { Origin } from '../causality/index.ts';
 import type { Engine, PartitionLoad } from '../engine/index.ts';
-import type { PartitionTable } from '../partition/index.ts';
+import type { PartitionHost, PartitionTable } from '../partition/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { PartsQuestion } from './part-arrivals.ts';
 import type { RegionAddresses } from './region-options.ts';
@@ -28,6 +28,8 @@ export interface Region {
     | Pick<RegionStorage, 'backup' | 'holdLog' | 'repairLog' | 'scrub' | 'serveCopy' | 'tally'>
     | undefined;
   readonly partitions: PartitionTable;
+  /** The part of the item cache that the MongoDB API fills. */
+  readonly wireForms: PartitionHost['wireForms'];
   /** The bound addresses, with their actual ports. */
   readonly addresses: RegionAddresses;
   status(): NodeStatus;

@@ -208,6 +208,7 @@ export class RegionOpener {
       nodes: this.#options.apiNodes,
       shard: this.#options.directory.state.shard,
       spillFolder: this.#spillFolder,
+      wireForms: region.wireForms,
       admits: this.#host.gate.admits,
       unserved: this.#host.unserved,
     });

@@ -177,6 +177,10 @@ class RegionNode implements Region {
     return this.#host;
   }
 
+  get wireForms(): PartitionHost['wireForms'] {
+    return this.#host.wireForms;
+  }
+
   peerLagsMs(): Record<string, number> {
     const peers = this.engine.account.regions.filter(({ origin }) => origin !== this.origin);
     const lagOf = (origin: Origin) => Math.min(this.#levels.lagMs(origin), this.runtime.nowMs());

@@ -75,6 +75,7 @@ export async function openApiDeployment(
       runtime: region.runtime,
       forwarder: new RequestForwarder({ runtime: region.runtime, engine: region.engine, own: region.engine }),
       settings: options.settings,
+      wireForms: region.wireForms,
       silencesMs: () => region.silences(),
       apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       ...options.context,

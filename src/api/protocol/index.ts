@@ -50,6 +50,7 @@ export {
   type StatementResult,
   StatementWriteError,
   type Transfer,
+  type WireForms,
 } from './protocol.ts';
 export { refuseConnection } from './refused-connection.ts';
 export {

@@ -56,6 +56,12 @@ export interface ApiNodes {
   call(address: string, api: ApiName, message: unknown): Promise<NodeOutcome>;
 }
 
+/** See `partition/cache/wire-forms.ts`. */
+export interface WireForms {
+  get(text: Buffer): Buffer | undefined;
+  offer(text: Buffer, form: Buffer): void;
+}
+
 /** The dependencies of one API instance, which serves one region until that region stops. */
 export interface ApiContext {
   readonly engine: Engine;
@@ -102,6 +108,8 @@ export interface ApiContext {
   readonly spillFolder?: SpillFolder | undefined;
   /** The memory at which a stage of a query spills to disk, in place of the API's own limit. */
   readonly stageBytesMax?: number | undefined;
+  /** The region's cache of what MongoDB has made of large items. Absent: nothing is kept. */
+  readonly wireForms?: WireForms | undefined;
   /** Writes a warning to the server's log. */
   readonly warn?: ((line: string) => void) | undefined;
   /** Reports an unexpected error: one that is neither a DatabaseError nor caused by the client. */

@@ -129,6 +129,11 @@ export class DocumentCache {
     return fmix32(++this.#misses) % MISSES_PER_ADMISSION === 0;
   }
 
+  /** Whether `set` keeps a record of `length` bytes. */
+  fits(length: number): boolean {
+    return HEADER_BYTES + length <= this.#bytesMax / SLABS_MIN;
+  }
+
   /** Whether `set` is sure to copy a record of this size. */
   copies({ length }: Uint8Array): boolean {
     return HEADER_BYTES + length <= this.#slabBytes * LARGE_SHARE;
@@ -139,8 +144,8 @@ export class DocumentCache {
    */
   set(owner: number, { number, record, text, lsn, layout }: StoredDocument, since: number): void {
     this.delete(owner, number);
+    if (!this.fits(record.length)) return;
     const length = HEADER_BYTES + record.length;
-    if (length > this.#bytesMax / SLABS_MIN) return;
     const { slab, at } = this.copies(record) ? this.#placeFor(roomOf(length)) : this.#slabOf(record);
     const { view } = slab;
     const end = slab.isLarge ? record.length : at + length;

@@ -16,6 +16,7 @@ import { HintTable } from './hint-table.ts';
 import { KeyList } from './key-list.ts';
 import { KeyLists } from './key-lists.ts';
 import { PackedItems, settledItem, settledPut } from './packed-item.ts';
+import { READS_SHARE, WireForms } from './wire-forms.ts';
 
 /** The memory that a decoded item takes in addition to its bodies, in bytes. */
 const OVERHEAD_BYTES = 400;
@@ -23,6 +24,8 @@ const OVERHEAD_BYTES = 400;
 const HITS_PER_PROMOTION = 16;
 const NUMBERS_SHARE = 1 / 32;
 const DECODED_SHARE = 1 / 16;
+/** The items whose wire forms are kept have about this share at most, and the forms two thirds of that. */
+const WIRE_WINDOW_SHARE = 1 / 4;
 /** Decoded items live on the JavaScript heap, whose limit does not grow with the cache size. */
 const DECODED_BYTES_MAX = 128 << 20;
 
@@ -35,6 +38,7 @@ export class ItemCache {
   readonly numbers: HintTable;
   /** Hot items, items whose document is not their whole state, and key lists, by the hashes of their keys. */
   readonly decoded: WeightedCache<number, HeldItem | KeyList>;
+  readonly wireForms: WireForms;
   #owners = 0;
 
   constructor(bytesMax: number) {
@@ -42,7 +46,9 @@ export class ItemCache {
     this.waiting = new PackedItems(bytesMax);
     this.numbers = new HintTable(bytesMax * NUMBERS_SHARE);
     this.decoded = new WeightedCache(decodedBytes);
-    this.documents = new DocumentCache(bytesMax * (1 - NUMBERS_SHARE) - decodedBytes);
+    const tablesShare = NUMBERS_SHARE + WIRE_WINDOW_SHARE * READS_SHARE;
+    this.documents = new DocumentCache(bytesMax * (1 - tablesShare) - decodedBytes);
+    this.wireForms = new WireForms(this.documents, bytesMax * WIRE_WINDOW_SHARE);
   }
 
   get bytes(): number {

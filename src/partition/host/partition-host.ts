@@ -36,6 +36,7 @@ export class PartitionHost implements PartitionTable {
   readonly parts: ShardParts;
   readonly lifecycle: PartitionLifecycle;
   readonly repairs: Repairs;
+  readonly wireForms: SharedResources['cache']['wireForms'];
   readonly #shared: SharedResources;
   readonly #open = new OpenPartitions();
   readonly #removeLogListener: () => void;
@@ -45,6 +46,7 @@ export class PartitionHost implements PartitionTable {
       this.lifecycle.suspend(partition, cause),
     );
     this.repairs = this.#shared.repairs;
+    this.wireForms = this.#shared.cache.wireForms;
     this.versions = this.#shared.versions;
     this.parts = this.#shared.parts;
     this.lifecycle = new PartitionLifecycle(this.#shared, this.#open);

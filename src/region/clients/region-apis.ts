@@ -57,6 +57,7 @@ export interface RegionApisOptions
     | 'faults'
     | 'spillFolder'
     | 'stageBytesMax'
+    | 'wireForms'
     | 'nodes'
     | 'forwarder'
     | 'isRegionDown'
@@ -365,6 +366,7 @@ export class RegionApis {
       faults: this.#options.faults,
       spillFolder,
       stageBytesMax,
+      wireForms: this.#options.wireForms,
       addresses,
       peerLagsMs: this.#options.peerLagsMs,
       isRegionDown: this.#options.isRegionDown,

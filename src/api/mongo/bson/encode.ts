@@ -235,18 +235,29 @@ export function bsonSize(value: MaybeValue, limit = Infinity, depth = 0): number
     return FIXED_SIZES[typeName(value)] ?? encodeDocument(doc({ '': value })).length - WRAPPER_BYTES;
   checkDepth(depth);
   let size = 5;
-  for (const [name, field] of value.entries()) {
-    size += 2 + Buffer.byteLength(writtenName(`${name}`)) + bsonSize(field, limit - size, depth + 1);
+  if (Array.isArray(value)) {
+    for (let at = 0; at < value.length && size <= limit; at++)
+      size += 2 + `${at}`.length + bsonSize(value[at], limit - size, depth + 1);
+    return size;
+  }
+  for (const [name, field] of value) {
+    size += 2 + nameBytes(name) + bsonSize(field, limit - size, depth + 1);
     if (size > limit) break;
   }
   return size;
+}
+
+function nameBytes(name: string): number {
+  let ascii = 0;
+  while (ascii < name.length && name.charCodeAt(ascii) < 128) ascii++;
+  return ascii === name.length ? ascii : Buffer.byteLength(writtenName(name));
 }
 
 /** `bsonSize` in steps, for a document of legal depth. */
 export function* bsonSizeSteps(fields: Doc | Value[]): Steps<number> {
   let [size, index] = [5, 0];
   const add = (bytes: number, name: string): void => {
-    size += 2 + bytes + (isDoc(fields) ? Buffer.byteLength(writtenName(name)) : `${index++}`.length);
+    size += 2 + bytes + (isDoc(fields) ? nameBytes(name) : `${index++}`.length);
   };
   yield* memberSteps<Value>(
     fields,

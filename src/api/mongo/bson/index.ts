@@ -27,6 +27,7 @@ export {
   toFileText,
   toTypedText,
 } from './extended-json.ts';
+export type { ArraySlice, FieldSelection } from './field-selection.ts';
 export {
   ANNOTATION,
   annotationOf,
@@ -47,7 +48,7 @@ export {
   toProperties,
   withTimestamps,
 } from './item-mapping.ts';
-export { type FieldSelection, transcodeItem, transcodeItemSteps } from './item-transcoder.ts';
+export { transcodeItem, transcodeItemSteps } from './item-transcoder.ts';
 export { CODES, type CodeName, fail, MongoError, unsupported } from './mongo-error.ts';
 export { ReceivedDocument } from './received-document.ts';
 export {

@@ -8,25 +8,36 @@ import {
   endOfString,
   endOfValue,
   isNestedAt,
+  isNumberAt,
   type JsonObject,
   NAME_HASH_SEED,
   NameStack,
+  NumberReader,
   nextNameHash,
   ScratchBuffer,
   type Steps,
   spells,
+  wordsOf,
 } from '../../../base/index.ts';
 import { bytesOfText, hasStrays } from '../../../index/index.ts';
 import { systemTailOf } from '../../../resource/index.ts';
+import { writeDouble, writeIndex, writeLong, writeNumber, writeNumbers } from './element-writers.ts';
 import { encodeDocument } from './encode.ts';
+import {
+  ArrayCut,
+  type ArraySlice,
+  type FieldSelection,
+  fieldAt,
+  isKept,
+  type SelectedField,
+} from './field-selection.ts';
 import { ANNOTATION, fromProperties, isSystemNameAt, STORED_DEPTH_MAX } from './item-mapping.ts';
-import { base64At, hexByteAt, numberAt, subtypeAt, timeAt } from './text-values.ts';
+import { base64At, hexByteAt, subtypeAt, timeAt } from './text-values.ts';
 import { type Frame, NEVER, pausingSteps } from './transcoder-pauses.ts';
-import { isInt32, TYPE_CODES } from './values.ts';
+import { TYPE_CODES } from './values.ts';
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;
-const MINUS = 0x2d;
 const ZERO = 0x30;
 const NINE = 0x39;
 const COLON = 0x3a;
@@ -46,6 +57,8 @@ const NAME_BYTES_MAX = 512;
 const SHORT_BYTES = 40;
 /** Room for the type, name and value of an element, unless the value is nested or a long string. */
 const ELEMENT_BYTES = NAME_BYTES_MAX + SHORT_BYTES + 32;
+/** A shorter item seldom has enough digits to pay for a view of its words. */
+const WORDS_BYTES_MIN = 2_048;
 const SUFFIX = Buffer.from(`${ANNOTATION}":`);
 const ID = Buffer.from('_id');
 const DOUBLE = Buffer.from('"double"');
@@ -59,19 +72,7 @@ const RARE = -2;
 
 const out = new ScratchBuffer();
 const names = new NameStack();
-
-/**
- * The fields that a projection includes or excludes. For a field with `below`, that nested selection decides.
- */
-export interface FieldSelection {
-  readonly isInclusion: boolean;
-  readonly fields: readonly SelectedField[];
-}
-
-interface SelectedField {
-  readonly name: Buffer;
-  readonly below: FieldSelection | undefined;
-}
+const numbers = new NumberReader();
 
 /**
  * Returns the same bytes as `encodeDocument(fromItemText(text))`, after the projection `selection` if given.
@@ -91,33 +92,10 @@ export function transcodeItemSteps(text: Buffer, selection?: FieldSelection): St
   return pausingSteps(transcoder, { out, names }, { from: 0, length: text.length }, run);
 }
 
-function fieldAt({ fields }: FieldSelection, text: Buffer, from: number, to: number) {
-  for (const field of fields)
-    if (field.name.length === to - from && spells(text, from, field.name)) return field;
-  return undefined;
-}
-
-function isKept({ isInclusion }: FieldSelection, field: SelectedField | undefined, isNested: boolean) {
-  return field?.below === undefined ? (field !== undefined) === isInclusion : isNested || !isInclusion;
-}
-
 function isNumeral(text: Buffer, from: number, to: number): boolean {
   for (let at = from; at < to; at++)
     if ((text[at] as number) < ZERO || (text[at] as number) > NINE) return false;
   return to > from;
-}
-
-function writeDouble(to: number, number: number): number {
-  out.view.setFloat64(to, number, true);
-  out.length = to + 8;
-  return TYPE_CODES.double;
-}
-
-function writeLong(to: number, number: number): number {
-  out.view.setUint32(to, number >>> 0, true);
-  out.view.setInt32(to + 4, Math.floor(number / 2 ** 32), true);
-  out.length = to + 8;
-  return TYPE_CODES.long;
 }
 
 /** Reads items as this API writes them: without spaces, `_id` first, each annotation behind its value. */
@@ -126,20 +104,22 @@ class Transcoder {
   readonly frames: Frame<number>[] = [];
   /** In steps: the ends of the arrays in which it has paused, by their starts. */
   readonly #ends: Map<number, number> | undefined;
+  /** The slices of the arrays in which it has paused, by their starts. */
+  #cuts: Map<number, ArrayCut> | undefined;
   #at = 0;
   readonly #text: Buffer;
+  readonly #words: DataView | undefined;
   /** Where the system properties start; -1 if the item does not end with them. */
   readonly #tail: number;
   /** The offset of the next backslash, as cached when the last long string was read; -1 before the first. */
   #backslash = -1;
-  /** The last number that was read. */
-  #number = 0.5;
   /** Whether the next field of the document must be `_id`. */
   #expectsId = true;
 
   constructor(text: Buffer, ends?: Map<number, number>) {
     this.#ends = ends;
     this.#text = text;
+    this.#words = text.length < WORDS_BYTES_MIN ? undefined : wordsOf(text);
     this.#tail = systemTailOf(text);
   }
 
@@ -173,21 +153,32 @@ class Transcoder {
     return text[this.#at] === CLOSING_BRACE ? this.#end(start, TYPE_CODES.object) : UNUSUAL;
   }
 
-  /** `notes` is where the array of the elements' annotations starts, or -1. */
-  #array(depth: number, selection: FieldSelection | undefined, notes: number): number {
+  /** `notes` is the bracket or comma before the annotation of the first element that is written, or -1. */
+  #array(depth: number, selection: FieldSelection | undefined, notes: number, cut?: ArrayCut): number {
     const text = this.#text;
     const start = out.length;
     let beforeNote = notes;
     out.length += 4;
-    if (text[this.#at + 1] === CLOSING_BRACKET) this.#at++;
+    if (cut !== undefined) this.#at = cut.from;
+    else if (text[this.#at + 1] === CLOSING_BRACKET) this.#at++;
     let index = 0;
     if (this.frames.length > 0) ({ count: index, notes: beforeNote } = this.#resume());
     for (let isFirst = true; text[this.#at] !== CLOSING_BRACKET; isFirst = false) {
+      if (cut !== undefined && index >= cut.slice.count) {
+        this.#at = cut.at;
+        break;
+      }
       if (!isFirst && text[this.#at] !== COMMA) return UNUSUAL;
       const { length } = out;
       const notesAt = beforeNote;
       if (this.#at > this.pauseAt) return this.#pause({ at: this.#at, length, count: index, notes: notesAt });
       const from = ++this.#at;
+      if (beforeNote < 0 && selection === undefined && cut === undefined && isNumberAt(text, from)) {
+        this.#at = numbers.read(text, this.#words, from);
+        writeNumbers(out, index, numbers);
+        index += numbers.count;
+        continue;
+      }
       let note = -1;
       if (beforeNote >= 0) {
         note = beforeNote + 1;
@@ -201,10 +192,7 @@ class Transcoder {
       }
       out.reserve(ELEMENT_BYTES);
       const head = out.length++;
-      if (index < 10) out.byte(ZERO + index);
-      else out.text(`${index}`);
-      out.byte(0);
-      index++;
+      writeIndex(out, index++);
       const to = out.length;
       let type = this.#value(depth, selection, note >= 0 && text[note] === BRACKET ? note : -1);
       if (type > 0 && note >= 0 && text[note] === QUOTE) type = this.#retyped(type, to, note, from, this.#at);
@@ -272,7 +260,7 @@ class Transcoder {
     if (!names.add(firstName, hash)) return false;
     const field = selection && fieldAt(selection, text, nameFrom, nameTo);
     if (selection === undefined || isKept(selection, field, isNestedAt(text, start)))
-      return this.#field(depth, field?.below, from, start, to);
+      return this.#field(depth, field, from, start, to);
     const end = endOfValue(text, start);
     const note = this.#annotationAt(from, start, end);
     this.#at = note < 0 ? end : endOfValue(text, note);
@@ -283,18 +271,25 @@ class Transcoder {
    * Transcodes the value at input offset `start`, of the member at `from`, to output offset `to`. The caller
    * has already written the field name.
    */
-  #field(depth: number, selection: FieldSelection | undefined, from: number, start: number, to: number) {
+  #field(depth: number, field: SelectedField | undefined, from: number, start: number, to: number) {
     const text = this.#text;
     const head = out.length;
+    const isArray = text[start] === BRACKET;
+    const cut = isArray && field?.slice !== undefined ? this.#cutAt(start, field.slice) : undefined;
+    if (cut?.isDone === false) return false;
+    let arrayEnd = cut === undefined ? -1 : cut.at + 1;
     // Looking ahead costs a pass, and arrays of documents seldom have an annotation.
-    const looksAhead = text[start] === BRACKET && text[start + 1] !== BRACE;
-    const arrayEnd = looksAhead ? (this.#ends?.get(start) ?? endOfValue(text, start)) : -1;
-    if (arrayEnd > this.pauseAt) this.#ends?.set(start, arrayEnd);
-    const ahead = looksAhead ? this.#annotationAt(from, start, arrayEnd) : -1;
+    if (isArray && cut === undefined && text[start + 1] !== BRACE) {
+      arrayEnd = this.#ends?.get(start) ?? endOfValue(text, start);
+      if (arrayEnd > this.pauseAt) this.#ends?.set(start, arrayEnd);
+    }
+    const ahead = arrayEnd < 0 ? -1 : this.#annotationAt(from, start, arrayEnd);
     const notes = ahead >= 0 && text[ahead] === BRACKET ? ahead : -1;
     this.#at = start;
     out.length = to;
-    let type = text[start] === QUOTE ? this.#string(from) : this.#value(depth, selection, notes);
+    let type: number;
+    if (cut !== undefined) type = this.#slice(depth, cut, notes);
+    else type = text[start] === QUOTE ? this.#string(from) : this.#value(depth, field?.below, notes);
     if (type === UNUSUAL) return false;
     const end = type === RARE ? endOfValue(text, start) : this.#at;
     const note = this.#annotationAt(from, start, end);
@@ -303,14 +298,38 @@ class Transcoder {
       if (note !== notes) type = this.#retyped(type, to, note, start, end);
     }
     if (type !== RARE) out.bytes[head] = type;
-    else if (selection !== undefined) return false;
+    else if (field?.below !== undefined || cut !== undefined) return false;
     else {
       const member = JSON.parse(`{${text.toString('utf8', from, this.#at)}}`) as JsonObject;
-      const field = encodeDocument(fromProperties(member));
+      const encoded = encodeDocument(fromProperties(member));
       out.length = head;
-      out.copy(field, 4, field.length - 1);
+      out.copy(encoded, 4, encoded.length - 1);
     }
     return true;
+  }
+
+  /** Finds the slice of the array at `start`. The result is not done after a pause, or for an unusual array. */
+  #cutAt(start: number, slice: ArraySlice): ArrayCut {
+    const known = this.#cuts?.get(start);
+    const isResumed = known?.isDone === false;
+    if (isResumed) this.frames.pop();
+    const cut = known ?? new ArrayCut(this.#text, start, slice);
+    const isUsual = cut.advance(this.pauseAt);
+    if (cut.at > this.pauseAt) this.#cuts = (this.#cuts ?? new Map()).set(start, cut);
+    if (isUsual && !cut.isDone) this.#pause({ at: cut.at, length: out.length, count: 0, notes: -1 });
+    // The elements of the slice lie before the place where this step began, so they get steps of their own.
+    else if (isResumed) this.pauseAt = cut.from - 1;
+    return cut;
+  }
+
+  /** `notes` is where the annotations of the whole array start, or -1. */
+  #slice(depth: number, cut: ArrayCut, notes: number): number {
+    if (depth >= STORED_DEPTH_MAX) return UNUSUAL;
+    // After a pause, `#array` knows where its next annotation is.
+    if (notes < 0 || this.frames.length > 0) return this.#array(depth + 1, undefined, -1, cut);
+    const own = new ArrayCut(this.#text, notes, { ...cut.slice, first: cut.index });
+    if (!own.advance(NEVER)) return UNUSUAL;
+    return this.#array(depth + 1, undefined, own.from === own.at ? -1 : own.from, cut);
   }
 
   /** Where the annotation of the member at `from` starts, or -1. Its value is from `start` to `end`. */
@@ -332,8 +351,8 @@ class Transcoder {
   #retyped(type: number, to: number, note: number, start: number, end: number): number {
     const text = this.#text;
     if (type === TYPE_CODES.int || type === TYPE_CODES.long) {
-      if (spells(text, note, DOUBLE)) return writeDouble(to, this.#number);
-      return spells(text, note, LONG) ? writeLong(to, this.#number) : RARE;
+      if (spells(text, note, DOUBLE)) return writeDouble(out, to, numbers.values[0] as number);
+      return spells(text, note, LONG) ? writeLong(out, to, numbers.values[0] as number) : RARE;
     }
     if (type !== TYPE_CODES.string) return RARE;
     // An ObjectId and a date both have 24 characters.
@@ -350,7 +369,7 @@ class Transcoder {
     if (end - start === 26 && spells(text, note, DATE)) {
       const ms = timeAt(text, start + 1);
       if (Number.isNaN(ms)) return RARE;
-      writeLong(to, ms);
+      writeLong(out, to, ms);
       return TYPE_CODES.date;
     }
     const subtype = subtypeAt(text, note);
@@ -373,9 +392,9 @@ class Transcoder {
         ? this.#object(depth + 1, selection)
         : this.#array(depth + 1, selection, notes);
     }
-    if (initial === MINUS || (initial >= ZERO && initial <= NINE)) {
-      this.#at = endOfScalar(text, from);
-      return this.#writeNumber(numberAt(text, from, this.#at));
+    if (isNumberAt(text, from)) {
+      this.#at = numbers.read(text, this.#words, from, 1);
+      return writeNumber(out, numbers.values[0] as number);
     }
     if (initial !== LETTER_T && initial !== LETTER_F && initial !== LETTER_N) return UNUSUAL;
     this.#at += initial === LETTER_F ? 5 : 4;
@@ -423,15 +442,5 @@ class Transcoder {
       out.copy(bytes, 0, bytes.length);
     } else out.text(parsed);
     return end;
-  }
-
-  #writeNumber(number: number): number {
-    const to = out.length;
-    this.#number = number;
-    if (!isInt32(number))
-      return Number.isSafeInteger(number) && number !== 0 ? writeLong(to, number) : writeDouble(to, number);
-    out.view.setInt32(to, number, true);
-    out.length = to + 4;
-    return TYPE_CODES.int;
   }
 }

@@ -2,13 +2,10 @@
 import { type ScratchBuffer, spells, unixMsOfDay } from '../../../base/index.ts';
 
 const QUOTE = 0x22;
-const MINUS = 0x2d;
-const POINT = 0x2e;
 const ZERO = 0x30;
 const EQUALS = 0x3d;
 const TIME_FORM = Buffer.from('0000-00-00T00:00:00.000Z');
 const BINARY = Buffer.from('"binary:');
-const EXACT_DIGITS_MAX = 15;
 /**
  * Base64 is converted in pieces: V8 maps fresh pages for each long string, which costs several times as much
  * as the conversion.
@@ -50,28 +47,6 @@ export function timeAt(text: Buffer, at: number): number {
   );
   const minutes = digitsAt(text, at + 11, 2, 0, 23) * 60 + digitsAt(text, at + 14, 2, 0, 59);
   return day + (minutes * 60 + digitsAt(text, at + 17, 2, 0, 59)) * 1000 + digitsAt(text, at + 20, 3, 0, 999);
-}
-
-/**
- * Parses a JSON number. Short ones take a fast path: up to 15 digits form an exact integer, and one division
- * of exact numbers rounds correctly.
- */
-export function numberAt(text: Buffer, from: number, to: number): number {
-  const isNegative = text[from] === MINUS;
-  let digits = 0;
-  let scale = 0;
-  for (let at = isNegative ? from + 1 : from; at < to; at++) {
-    const digit = (text[at] as number) - ZERO;
-    if (digit === POINT - ZERO) scale = 1;
-    else if (digit < 0 || digit > 9 || to - from > EXACT_DIGITS_MAX)
-      return Number(text.toString('latin1', from, to));
-    else {
-      digits = 10 * digits + digit;
-      scale *= 10;
-    }
-  }
-  const size = scale === 0 ? digits : digits / scale;
-  return isNegative ? -size : size;
 }
 
 /** The subtype in the quoted annotation of binary data; -1 for any other text. */

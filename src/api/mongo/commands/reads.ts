@@ -81,7 +81,7 @@ async function find(operation: Operation): Promise<Doc> {
   if (operation.flag('awaitData'))
     throw new MongoError('FailedToParse', "Cannot set 'awaitData' without also setting 'tailable'");
   const { isOnlySent, context } = query.options;
-  const encode = isOnlySent ? itemEncoder(operation.document('projection'), context) : undefined;
+  const encode = isOnlySent ? itemEncoder(operation, operation.document('projection'), context) : undefined;
   const isPointRead = query.plan?.key && !body.has('sort') && !body.has('skip');
   if (encode && isPointRead && operation.count('batchSize') !== 0) {
     const batch: RawDocument[] = [];

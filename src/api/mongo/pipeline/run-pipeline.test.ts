@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest';
 import { WorkBudget } from '../../../base/index.ts';
-import { DateTime, Decimal128, doc, double, fromItem, parseCollation, toItem } from '../bson/index.ts';
+import { DateTime, Decimal128, doc, double, parseCollation, toItemBytes } from '../bson/index.ts';
 import { Evaluator } from '../expression/index.ts';
+import { RowDecoder } from '../query/row-matcher.ts';
 import { fieldsNeeded, runPipeline } from './index.ts';
 
 const ITEMS = [
@@ -24,7 +25,7 @@ const ITEMS = [
 async function aggregate(literals, extra = {}) {
   const stages = literals.map(doc);
   async function* read(fields) {
-    for (const item of ITEMS) yield [fromItem(toItem(item), fields)];
+    for (const item of ITEMS) yield [new RowDecoder(fields).decode(toItemBytes(item))];
   }
   const context = {
     nowMs: 0,

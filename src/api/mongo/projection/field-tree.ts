@@ -1,4 +1,5 @@
 import {
+  type ArraySlice,
   type Doc,
   type FieldSelection,
   fail,
@@ -7,13 +8,13 @@ import {
   type MaybeValue,
   type Value,
 } from '../bson/index.ts';
-import { checkValueSize, type Expression, MEMORY_BYTES_MAX } from '../expression/index.ts';
+import { checkValueSize, type Expression, MEMORY_BYTES_MAX, sliceOf } from '../expression/index.ts';
 
 /**
- * What a projection does with a field: lists it (`true`), reshapes its value, computes it, or descends into
+ * What a projection does with a field: lists it (`true`), slices its array, computes it, or descends into
  * it.
  */
-type Rule = true | { reshape(value: Value, root: Doc): Value } | Expression | FieldTree;
+type Rule = true | ArraySlice | Expression | FieldTree;
 
 /** The paths of a projection as a tree. Every walk passes through arrays. */
 export class FieldTree {
@@ -33,24 +34,26 @@ export class FieldTree {
   }
 
   /** A copy with only the named fields, or without them. */
-  select(source: Doc, isInclusion: boolean, root: Doc): Doc {
+  select(source: Doc, isInclusion: boolean): Doc {
     const result: Doc = new Map();
     for (const [name, value] of source) {
       const rule = this.rules.get(name);
       let kept: MaybeValue;
-      if (rule instanceof FieldTree) kept = rule.#selectIn(value, isInclusion, root);
-      else if (typeof rule === 'object') kept = rule.reshape(value, root);
+      if (rule instanceof FieldTree) kept = rule.#selectIn(value, isInclusion);
+      else if (typeof rule === 'object')
+        kept = Array.isArray(value) ? sliceOf(value, rule.count, rule.first) : value;
       else if ((rule === true) === isInclusion) kept = value;
       if (kept !== undefined) result.set(name, kept);
     }
     return result;
   }
 
-  /** The equivalent of `select` for the item transcoder. The tree must only include or exclude fields. */
+  /** The equivalent of `select` for the item transcoder. The tree must compute no field. */
   selection(isInclusion: boolean): FieldSelection {
     const fields = [...this.rules].map(([name, rule]) => ({
       name: Buffer.from(name),
       below: rule instanceof FieldTree ? rule.selection(isInclusion) : undefined,
+      slice: typeof rule === 'object' && !(rule instanceof FieldTree) ? rule : undefined,
     }));
     return { isInclusion, fields };
   }
@@ -70,10 +73,10 @@ export class FieldTree {
     return target;
   }
 
-  #selectIn(value: Value, isInclusion: boolean, root: Doc): MaybeValue {
-    if (isDoc(value)) return this.select(value, isInclusion, root);
+  #selectIn(value: Value, isInclusion: boolean): MaybeValue {
+    if (isDoc(value)) return this.select(value, isInclusion);
     if (!Array.isArray(value)) return isInclusion ? undefined : value;
-    const elements = value.map((element) => this.#selectIn(element, isInclusion, root));
+    const elements = value.map((element) => this.#selectIn(element, isInclusion));
     return this.#isComputing
       ? elements.map((element) => element ?? null)
       : elements.filter((element) => element !== undefined);

@@ -3,6 +3,7 @@
  * `$addFields`.
  */
 import {
+  type ArraySlice,
   type Doc,
   type FieldSelection,
   fail,
@@ -28,7 +29,6 @@ import {
   needString,
   optionsOf,
   resumably,
-  sliceOf,
 } from '../expression/index.ts';
 import { compileElementTest, isOperatorDoc, type Matcher } from '../match/index.ts';
 import { FieldTree } from './field-tree.ts';
@@ -45,12 +45,12 @@ function leavesOf(spec: Doc, prefix = ''): [string, Value][] {
 }
 
 /** The `$slice` of `find`; undefined if the operand is that of the expression `$slice`. */
-function slicing(operand: MaybeValue): ((value: Value) => Value) | undefined {
+function slicing(operand: MaybeValue): ArraySlice | undefined {
   const numbers = [operand].flat();
   if (!numbers.every(isNumeric) || (Array.isArray(operand) && numbers.length !== 2)) return undefined;
-  const [count = 0, skip] = numbers.map((number) => Math.trunc(toNumber(number))).reverse();
+  const [count = 0, skip] = numbers.map((number) => Math.trunc(toNumber(number)) || 0).reverse();
   if (skip !== undefined && count <= 0) fail(28724, '$slice limit must be positive');
-  return (value) => (Array.isArray(value) ? sliceOf(value, count, skip) : value);
+  return { first: skip ?? Math.min(count, 0), count: Math.abs(count) };
 }
 
 /** Cuts the first array on a path down to the element that the filter matched. */
@@ -81,7 +81,7 @@ class ProjectionBuilder {
 
   /** Adds a leaf of a `find` projection, which may also use `.$`, `$slice`, `$elemMatch` and `$meta`. */
   findLeaf(path: string, value: Value): void {
-    const reshape = slicing(valueAtPath(value, ['$slice']));
+    const slice = slicing(valueAtPath(value, ['$slice']));
     const condition = valueAtPath(value, ['$elemMatch']);
     if (path.endsWith('.$')) {
       if (this.#positional) fail(31276, 'Cannot specify more than one positional projection per query.');
@@ -89,9 +89,9 @@ class ProjectionBuilder {
         fail(31395, 'positional projection can only be used with inclusion');
       this.#positional = fieldPath(path.slice(0, -2));
       this.leaf(path.slice(0, -2), true);
-    } else if (reshape) {
+    } else if (slice) {
       if (this.#positional?.join('.') === path) fail(28667, `Cannot use both '.$' and $slice on ${path}`);
-      this.#tree.insert(fieldPath(path), { reshape });
+      this.#tree.insert(fieldPath(path), slice);
     } else if (condition !== undefined) {
       if (fieldPath(path).length > 1) fail(31275, 'Cannot use $elemMatch projection on a nested field.');
       const test = compileElementTest(needDoc(condition, '$elemMatch', 31274), this.#context);
@@ -143,7 +143,7 @@ class ProjectionBuilder {
     if ((this.#keepsId ?? true) === isInclusion && !tree.rules.has('_id')) tree.insert(['_id'], true);
     return (root) => {
       const source = positional ? (keepMatched(root, positional, matcher?.position(root)) as Doc) : root;
-      return tree.compute(tree.select(source, isInclusion, root), root);
+      return tree.compute(tree.select(source, isInclusion), root);
     };
   }
 }
@@ -155,10 +155,13 @@ export function compileProjection(spec: Doc, context: Context, matcher?: Matcher
   return builder.build(matcher);
 }
 
-/** Whether a projection only includes or excludes paths. */
-export function isSelection(spec: Doc): boolean {
+/** Whether a projection only includes or excludes paths. That of a `find` may also slice arrays. */
+export function isSelection(spec: Doc, command: 'find' | 'aggregate'): boolean {
+  const isSlice = (value: Value): boolean =>
+    command === 'find' && slicing(valueAtPath(value, ['$slice'])) !== undefined;
   return leavesOf(spec).every(
-    ([path, value]) => (typeof value === 'boolean' || isNumeric(value)) && !path.endsWith('.$'),
+    ([path, value]) =>
+      (typeof value === 'boolean' || isNumeric(value) || isSlice(value)) && !path.endsWith('.$'),
   );
 }
 
@@ -171,7 +174,7 @@ export function compileSelection(
   context: Context,
 ): { selection: FieldSelection; project: Reshape } {
   const builder = new ProjectionBuilder(context);
-  for (const [path, value] of leavesOf(spec)) builder.leaf(path, value);
+  for (const [path, value] of leavesOf(spec)) builder.findLeaf(path, value);
   return { project: builder.build(), selection: builder.selection() };
 }
 

@@ -19,6 +19,7 @@ import {
 } from '../pipeline/index.ts';
 import type { Bookmark } from './bookmark.ts';
 import { groupedFields } from './covered-fields.ts';
+import { sizedPipeline, withSizes } from './document-sizes.ts';
 import { sliced } from './light-batches.ts';
 import { ordered } from './ordering.ts';
 import type { QueryOptions } from './planning/plan.ts';
@@ -77,11 +78,13 @@ export function planPipeline(
   const { sort, limit } = window ?? { sort: leading.sort, limit: limitOf(later) };
   const plain = isSent ? splitProjection(remaining) : undefined;
   const sent = plain && sentOptions(operation, collection, { filter, sort, projection: plain.projection });
+  const sized = sizedPipeline(remaining);
+  const measured = sized && sentOptions(operation, collection, { filter, sort, projection: undefined });
   const query = new Query(operation, collection, {
     filter,
     context,
     hint,
-    ...(sent ?? { fields: fieldsNeeded(optimized) }),
+    ...(sent ?? measured ?? { fields: fieldsNeeded(optimized) }),
   });
   query.bookmark = stream && bookmark;
   const use = {
@@ -97,18 +100,20 @@ export function planPipeline(
     if (sampled !== undefined) return sampleOrAll(query, toNumber(sampled));
     return grouped ? query.covered(grouped) : query.streamed(query.batches(use.expected));
   };
-  const input =
+  const found =
     query.continued() ?? sliced(isOrdered ? ordered(query, sort, limit, use) : unsorted(), 0, limit);
+  const input = measured ? withSizes(operation, found, sized) : found;
+  const planned = sent ? plain.others : measured ? sized.stages : remaining;
   const isCount = remaining.length === 1 && keyOf(remaining[0] as Doc) === COUNT_STAGE;
   const own = near ? { ...context, isByDistance: true } : context;
-  const results = isCount ? counted(query) : runPlanned(sent ? plain.others : remaining, input, own);
+  const results = isCount ? counted(query) : runPlanned(planned, input, own);
   return {
     query,
     input,
     remaining,
     isCount,
     results: start && stream ? sliced(results, 0, stream.limit - start.resultCount) : results,
-    encode: sent && itemEncoder(plain.projection, context),
+    encode: sent && itemEncoder(operation, plain.projection, context),
   };
 }
 

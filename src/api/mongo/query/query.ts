@@ -36,7 +36,7 @@ import { OneBatch } from './light-batches.ts';
 import { firstEntryOf } from './planning/hinted-range.ts';
 import { Plan, type QueryOptions } from './planning/plan.ts';
 import { QueryStats } from './read-work.ts';
-import { RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
+import { type Paths, RowDecoder, RowMatcher, type TopFields, topFieldsOf } from './row-matcher.ts';
 import { sentOptions, withItem } from './sent-items.ts';
 import { wantedMembers } from './wanted-members.ts';
 
@@ -183,7 +183,7 @@ export class Query {
   build(rows: readonly Buffer[]): Doc[] {
     const decoder = new RowDecoder(this.options.fields);
     decoder.expect(rows);
-    return rows.map((row) => decoder.decode(row));
+    return rows.map((row) => (this.options.isOnlySent ? withItem(new Map(), row) : decoder.decode(row)));
   }
 
   /**
@@ -242,8 +242,9 @@ export class Query {
     const isScan = plan !== undefined && !plan.key && !plan.confinesTo && operation.transaction === undefined;
     const columns = isScan ? columnsFor(fields, this.options.filter, plan.usable) : undefined;
     if (columns === undefined) return yield* this.#match(this.#rows(FIRST_PAGE_ITEMS, {}), fields);
+    const topFields = this.options.fields && topFieldsOf(this.options.fields);
     const convert = (item: JsonObject, isWhole: boolean) => {
-      const document = isWhole ? fromItem(item, this.options.fields) : fromProperties(item);
+      const document = isWhole ? fromItem(item, topFields) : fromProperties(item);
       return matcher.mayBeSlow || matcher.test(document) ? document : null;
     };
     for await (const page of this.pages(PAGE_ITEMS_MAX, { columns })) {
@@ -434,17 +435,17 @@ export class Query {
     if (plan?.confinesTo) return new RowMatcher(matcher, undefined, undefined);
     // A document that is read by its key nearly always matches.
     const tested = plan?.key ? undefined : filterFields(options.filter, []);
-    let kept: TopFields = tested && paths ? topFieldsOf(paths) : options.fields;
+    let kept: Paths = tested && paths ? new Set(paths) : options.fields;
     // A search by distance tells documents apart by their keys.
-    if (matcher.near && kept) kept = topFieldsOf([...kept, '_id', this.collection?.shardKey ?? '_id']);
+    if (matcher.near && kept) kept = new Set([...kept, '_id', this.collection?.shardKey ?? '_id']);
     // A transaction notes the key of each document that it reads.
     if (operation.transaction && !options.isOnlySent) kept = undefined;
     // While a hinted index is being built, its fields order the documents.
     if (options.isOnlySent && plan?.hinted) kept = undefined;
     // Within exact bounds nearly every row matches, so one decoding serves the filter and the caller.
     if (tested && this.stats.access?.isExact)
-      return new RowMatcher(matcher, undefined, kept && new Set([...kept, ...topFieldsOf(tested)]));
-    return new RowMatcher(matcher, tested && topFieldsOf(tested), kept);
+      return new RowMatcher(matcher, undefined, kept && new Set([...kept, ...tested]));
+    return new RowMatcher(matcher, tested, kept);
   }
 
   #matching<T>(rows: readonly Buffer[], matcher: RowMatcher, keep: Keep<T>): T[] | Promise<T[]> {

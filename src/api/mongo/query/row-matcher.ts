@@ -1,13 +1,34 @@
 /** Tests stored items against a filter, and decodes no more of them than the filter and the caller read. */
-import { FieldExtractor, LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
-import { ANNOTATION, type Doc, fromItem, fromItemSteps, fromItemText, itemPath } from '../bson/index.ts';
+import {
+  FieldExtractor,
+  type Json,
+  type JsonObject,
+  LARGE_TEXT_BYTES,
+  MemberCursor,
+  type Steps,
+} from '../../../base/index.ts';
+import { ITEM_BYTES_MAX, systemTailOf } from '../../../resource/index.ts';
+import {
+  ANNOTATION,
+  type Doc,
+  fromItem,
+  fromItemSteps,
+  fromItemText,
+  itemIdOf,
+  itemPath,
+} from '../bson/index.ts';
 import type { Evaluator } from '../expression/index.ts';
 import type { Matcher } from '../match/index.ts';
+import { type Members, membersOf, partialValueAt } from './partial-values.ts';
 
 /** The work of decoding and testing one byte of a row. */
 const ROW_BYTE_WORK = 4;
 const EXTRACTED_BYTES_MAX = 2 << 20;
 
+const ID_MEMBERS = new Set(['id', '_id', `_id${ANNOTATION}`]);
+
+/** Dotted paths; undefined for the whole document. */
+export type Paths = ReadonlySet<string> | undefined;
 /** Top-level fields; undefined for all. */
 export type TopFields = ReadonlySet<string> | undefined;
 
@@ -27,15 +48,33 @@ export function storedPathsOf(fields: ReadonlySet<string>): string[][] {
   return Array.from(names, (name) => [name]);
 }
 
-/** Decodes some top-level fields of stored items. A field's type may depend on all that is inside it. */
+/**
+ * Decodes stored items as far as some dotted paths need. Each path has its value in the result. An object on
+ * the way may lack other members, but an array has all of its elements.
+ */
 export class RowDecoder {
+  readonly #paths: Paths;
   readonly #fields: TopFields;
   readonly #extractor: FieldExtractor | undefined;
+  /** Built for the first long value, which most queries never meet. */
+  #members: Members | undefined;
 
-  constructor(fields: TopFields) {
-    this.#fields = fields;
-    if (fields !== undefined) this.#extractor = new FieldExtractor(storedPathsOf(fields));
+  constructor(paths: Paths) {
+    this.#paths = paths;
+    this.#fields = paths && topFieldsOf(paths);
+    if (this.#fields === undefined) return;
+    // The extractor takes a field whole, because its type may depend on all that is inside it.
+    this.#extractor = new FieldExtractor(storedPathsOf(this.#fields), {
+      keepsOrder: true,
+      readLong: this.#readLong,
+    });
   }
+
+  readonly #readLong = (name: string, text: Buffer, from: number): Json | undefined => {
+    this.#members ??= membersOf(this.#paths ?? new Set());
+    const below = this.#members.find((member) => member.name === name)?.below;
+    return below && partialValueAt(text, from, below);
+  };
 
   /** Announces the rows that `decode` will get next. */
   expect(rows: readonly Buffer[]): void {
@@ -55,8 +94,27 @@ export class RowDecoder {
   }
 
   decode(row: Buffer): Doc {
-    return this.#extractor ? fromItem(this.#extractor.read(row), this.#fields) : fromItemText(row.toString());
+    const fields = this.#fields;
+    if (this.#extractor === undefined) return fromItemText(row.toString());
+    const isHuge = row.length > ITEM_BYTES_MAX && systemTailOf(row) > ITEM_BYTES_MAX;
+    return (isHuge && isOnlyId(fields) && leadingId(row)) || fromItem(this.#extractor.read(row), fields);
   }
+}
+
+const isOnlyId = (paths: Paths): boolean => paths?.size === 1 && paths.has('_id');
+
+/**
+ * A document with only the `_id`, if the item begins with it. The item must be too large for the NoSQL API,
+ * whose clients may repeat a name further on.
+ */
+function leadingId(row: Buffer): Doc | undefined {
+  const head: JsonObject = {};
+  const cursor = new MemberCursor(row);
+  while (cursor.next() && ID_MEMBERS.has(cursor.name())) head[cursor.name()] = cursor.value();
+  if (head._id === undefined) return undefined;
+  const document = fromItem(head);
+  // After a merge, the annotation of `_id` may lie elsewhere.
+  return itemIdOf(document.get('_id') ?? null) === head.id ? document : undefined;
 }
 
 /**
@@ -65,9 +123,9 @@ export class RowDecoder {
  */
 let idDecoder: RowDecoder | undefined;
 
-export function decoderOf(fields: TopFields): RowDecoder {
-  if (fields?.size !== 1 || !fields.has('_id')) return new RowDecoder(fields);
-  idDecoder ??= new RowDecoder(fields);
+export function decoderOf(paths: Paths): RowDecoder {
+  if (!isOnlyId(paths)) return new RowDecoder(paths);
+  idDecoder ??= new RowDecoder(paths);
   return idDecoder;
 }
 
@@ -80,19 +138,22 @@ export class RowMatcher {
   readonly #kept: RowDecoder | undefined;
 
   /**
-   * `tested` are the fields that the filter reads, `kept` those that the caller reads. If `tested` is
-   * undefined, `kept` must include the filter's fields.
+   * `tested` are the paths that the filter reads, `kept` those that the caller reads. If `tested` is
+   * undefined, `kept` must include the filter's paths.
    */
-  constructor(matcher: Pick<Matcher, 'test'>, tested: TopFields, kept: TopFields) {
+  constructor(matcher: Pick<Matcher, 'test'>, tested: Paths, kept: Paths) {
     this.#matcher = matcher;
     this.buildsWhole = kept === undefined;
-    const isOneStep = tested === undefined || tested.size === 0;
-    this.#tested = decoderOf(isOneStep ? kept : tested);
-    const isEnough = isOneStep || (kept !== undefined && [...kept].every((field) => tested.has(field)));
-    this.#kept = isEnough ? undefined : new RowDecoder(kept);
+    if (tested === undefined || tested.size === 0) this.#tested = decoderOf(kept);
+    else if (kept !== undefined && topFieldsOf(kept).isSubsetOf(topFieldsOf(tested)))
+      this.#tested = decoderOf(new Set([...tested, ...kept]));
+    else {
+      this.#tested = decoderOf(tested);
+      this.#kept = new RowDecoder(kept);
+    }
   }
 
-  /** Passes each matching row to `take`, with a document that has at least the kept fields. */
+  /** Passes each matching row to `take`, with a document that has at least the kept paths. */
   match(rows: readonly Buffer[], take: (document: Doc, row: Buffer) => void): void {
     this.#tested.expect(rows);
     for (const row of rows) {

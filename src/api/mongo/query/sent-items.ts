@@ -5,11 +5,13 @@
  */
 
 import { LARGE_TEXT_BYTES, type Steps } from '../../../base/index.ts';
+import type { WireForms } from '../../protocol/index.ts';
 import {
   Binary,
   type Doc,
   encodeDocument,
   encodeSteps,
+  type FieldSelection,
   fromItemSteps,
   fromItemText,
   isDoc,
@@ -20,15 +22,14 @@ import {
 import type { Collection } from '../catalog/collection.ts';
 import type { Context } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
-import { compileSelection, isSelection } from '../projection/index.ts';
+import { compileSelection, isSelection, type Reshape } from '../projection/index.ts';
 import { filterFields } from './covered-fields.ts';
-import { topFieldsOf } from './row-matcher.ts';
 
 /**
  * No user path can name a field with a dot. Storing the item in a field lets it survive a sort that spills to
  * disk.
  */
-const ITEM_FIELD = 'stored.item';
+export const ITEM_FIELD = 'stored.item';
 
 /** Turns a result of a cursor into its BSON. */
 export type ResultEncoder = (document: Doc) => Buffer | Steps<Buffer>;
@@ -45,7 +46,7 @@ export function sentOptions(
   collection: Collection | undefined,
   { filter, sort, projection }: SentShape,
 ): { readonly fields: Set<string>; readonly isOnlySent: true } | undefined {
-  if (projection !== undefined && !isSelection(projection)) return undefined;
+  if (projection !== undefined && !isSelection(projection, 'find')) return undefined;
   // The text score of `$meta` reads other fields than the one that names it.
   if (sort !== undefined && [...sort.values()].some(isDoc)) return undefined;
   const paths = filterFields(filter, sort?.keys() ?? []);
@@ -53,7 +54,7 @@ export function sentOptions(
   // A transaction notes the key of what it reads, and a clustered collection is in the order of `_id`.
   if (transaction !== undefined || collection?.options.has('clusteredIndex')) paths.add('_id');
   if (transaction !== undefined && collection?.shardKey !== undefined) paths.add(collection.shardKey);
-  return { fields: topFieldsOf(paths), isOnlySent: true };
+  return { fields: paths, isOnlySent: true };
 }
 
 export function withItem(document: Doc, item: Buffer): Doc {
@@ -61,33 +62,63 @@ export function withItem(document: Doc, item: Buffer): Doc {
 }
 
 /** For the results of a query with `sentOptions`. */
-export function itemEncoder(projection: Doc | undefined, context: Context): ResultEncoder {
-  const { selection, project } = projection?.size ? compileSelection(projection, context) : NO_PROJECTION;
-  function* encodeLarge(bytes: Buffer): Steps<Buffer> {
-    return (
-      (yield* transcodeItemSteps(bytes, selection)) ??
-      (yield* encodeSteps(project(yield* fromItemSteps(bytes))))
-    );
-  }
+export function itemEncoder(
+  { services }: Operation,
+  projection: Doc | undefined,
+  context: Context,
+): ResultEncoder {
+  const projected = projection?.size ? compileSelection(projection, context) : undefined;
   return (document) => {
     const { bytes } = document.get(ITEM_FIELD) as Binary;
-    if (bytes.length >= LARGE_TEXT_BYTES) return encodeLarge(bytes);
-    return transcodeItem(bytes, selection) ?? encodeDocument(project(fromItemText(bytes.toString())));
+    return projected ? transcode(bytes, projected) : encodeItem(bytes, services.wireForms);
   };
 }
 
-const NO_PROJECTION = { selection: undefined, project: (document: Doc): Doc => document };
+/** The BSON of a whole item. The caller must not change it. */
+export function encodeItem(item: Buffer, cache: WireForms | undefined): Buffer | Steps<Buffer> {
+  const known = cache?.get(item);
+  if (known !== undefined) return known;
+  const encoding = transcode(item, NO_PROJECTION);
+  if (!Buffer.isBuffer(encoding)) return offered(item, encoding, cache);
+  cache?.offer(item, encoding);
+  return encoding;
+}
+
+function* offered(item: Buffer, encoding: Steps<Buffer>, cache: WireForms | undefined): Steps<Buffer> {
+  const bytes = yield* encoding;
+  cache?.offer(item, bytes);
+  return bytes;
+}
+
+interface Projection {
+  readonly selection: FieldSelection | undefined;
+  readonly project: Reshape;
+}
+
+const NO_PROJECTION: Projection = { selection: undefined, project: (document) => document };
+
+function transcode(item: Buffer, projection: Projection): Buffer | Steps<Buffer> {
+  if (item.length >= LARGE_TEXT_BYTES) return transcodeSteps(item, projection);
+  const { selection, project } = projection;
+  return transcodeItem(item, selection) ?? encodeDocument(project(fromItemText(item.toString())));
+}
+
+function* transcodeSteps(item: Buffer, { selection, project }: Projection): Steps<Buffer> {
+  return (
+    (yield* transcodeItemSteps(item, selection)) ?? (yield* encodeSteps(project(yield* fromItemSteps(item))))
+  );
+}
 
 /**
- * Splits a valid pipeline of `$skip`, `$limit` and at most one projection into that projection (empty if
- * there is none) and the other stages. Undefined for any other pipeline.
+ * Splits a valid pipeline of `$skip`, `$limit` and at most one projection without expressions into that
+ * projection (empty if there is none) and the other stages. Undefined for any other pipeline.
  */
 export function splitProjection(stages: readonly Doc[]): { projection: Doc; others: Doc[] } | undefined {
   const others = stages.filter((stage) => stage.has('$skip') || stage.has('$limit'));
   const [stage, second] = stages.filter((one) => !others.includes(one));
   if (second !== undefined) return undefined;
   const projection = stage === undefined ? new Map() : projectionOf(stage);
-  return isDoc(projection) ? { projection, others } : undefined;
+  return isDoc(projection) && isSelection(projection, 'aggregate') ? { projection, others } : undefined;
 }
 
 function projectionOf(stage: Doc): MaybeValue {

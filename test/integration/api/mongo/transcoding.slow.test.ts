@@ -103,6 +103,43 @@ test.each(
   }
 });
 
+test.each(['plain', 'sharded'])('a $slice of the %s collection builds no document', async (name) => {
+  for (const $slice of [1, -1, 0, [1, 5], [-2, 1]]) {
+    const find = { find: name, sort: { _id: 1 }, projection: { lines: { $slice } } };
+    const { documents } = await read({ ...find, filter: { $jsonSchema: {} } });
+    expect(await read(find)).toEqual({ built: 0, documents });
+  }
+});
+
+const size = { $bsonSize: '$$ROOT' };
+
+test.each([
+  [[{ $group: { _id: '$tenant', bytes: { $sum: size } } }, { $sort: { _id: 1 } }]],
+  [[{ $match: { tenant: 't1' } }, { $sort: { at: -1 } }, { $skip: 2 }, { $project: { size, rank: 1 } }]],
+  [[{ $sort: { tenant: 1, at: -1 } }, { $group: { _id: '$tenant', size: { $first: size } } }]],
+  [[{ $set: { size } }, { $sort: { size: -1, _id: 1 } }, { $project: { size: 1 } }]],
+  [[{ $sample: { size: 1 } }, { $project: { _id: 0, isLarge: { $gt: [size, 100] } } }]],
+  [[{ $sample: { size: 99 } }, { $sortByCount: size }, { $sort: { _id: 1 } }]],
+])('the size of a document is that of its BSON, and it is not built (%#)', async (pipeline) => {
+  const general = [{ $match: { $jsonSchema: {} } }, ...pipeline];
+  for (const more of [() => ({}), () => ({ ...session(), autocommit: false })]) {
+    const { documents } = await read({ aggregate: 'plain', pipeline: general, cursor: {} }, more());
+    expect(await read({ aggregate: 'plain', pipeline, cursor: {} }, more())).toEqual({ built: 0, documents });
+  }
+});
+
+test.each([
+  [[{ $unset: 'unread' }, { $project: { size } }]],
+  [[{ $set: { size } }]],
+  [[{ $project: { size, own: '$stored size' } }]],
+  [[{ $project: { size: { $let: { vars: { CURRENT: '$lines' }, in: size } } } }]],
+  [[{ $project: { size, text: { $literal: size } } }]],
+])('the size of a document changes nothing else in its pipeline (%#)', async (pipeline) => {
+  const documents = async (stages) =>
+    (await read({ aggregate: 'plain', pipeline: stages, cursor: {} })).documents;
+  expect(await documents(pipeline)).toEqual(await documents([{ $match: { $jsonSchema: {} } }, ...pipeline]));
+});
+
 test.each([
   ['ordered', () => ({})],
   ['unordered', () => ({ ordered: false })],

@@ -227,7 +227,7 @@ export interface QueryOptions extends KeyLimits {
   readonly filter: Doc;
   readonly context: Context;
   readonly hint?: MaybeValue;
-  /** The top-level fields that the filter and the caller need; all by default. */
+  /** The dotted paths that the filter and the caller need; all by default. */
   readonly fields?: ReadonlySet<string> | undefined;
   /** The caller passes the results to a cursor unread, and each carries its item; see sent-items.ts. */
   readonly isOnlySent?: boolean | undefined;
