@@ -92,6 +92,16 @@ export const COMMANDS = {
   'multikey equality and sort': top({ tags: 'b3' }, { at: 1 }, 10),
   'multikey range': find({ tags: { $gte: 'b6' } }),
   'multikey $all': find({ tags: { $all: ['a3', 'b3'] } }),
+  'multikey $all, the common value first': find({ tags: { $all: ['b3', 'a3'] } }),
+  'multikey $and of a value and a narrow range': find({
+    $and: [{ tags: 'b3' }, { tags: { $regex: '^a99' } }],
+  }),
+  '$all of $elemMatch': find({
+    lines: { $all: [{ $elemMatch: { sku: { $lt: 40 } } }, { $elemMatch: { sku: 7, qty: { $gt: 35 } } }] },
+  }),
+  '$or whose branches have several plans': find({
+    $or: [{ tags: { $all: ['b3', 'a3'] } }, { tenant: 't5', g: 5 }],
+  }),
   $elemMatch: find({ lines: { $elemMatch: { sku: 7, qty: { $gt: 35 } } } }),
   'mixed types': top({}, { mixed: -1 }, 5),
   'numbers of mixed types': top({ mixed: { $gt: 1000 } }, { mixed: 1 }, 5),

@@ -16,7 +16,14 @@ import { filterFields } from './covered-fields.ts';
 import { noteUse } from './index-usage.ts';
 import { conjunctionOf } from './planning/conditions.ts';
 import type { IndexAccess } from './planning/index-access.ts';
-import { candidatesOf, isNarrow, type Planning, type Ranked, ranked } from './planning/index-choice.ts';
+import {
+  candidatesOf,
+  isNarrow,
+  type Planning,
+  type Ranked,
+  ranked,
+  smallestUnion,
+} from './planning/index-choice.ts';
 import { filterOfNear } from './planning/search-bounds.ts';
 import type { QueryRecord } from './read-work.ts';
 
@@ -138,17 +145,18 @@ async function choose(
   const accesses = (await query.operation.budget.finish(candidatesOf(planning))).filter(helps);
   const searches = ({ views }: IndexAccess) => views.some(({ sorted }) => sorted.definition.derived);
   if (!accesses.some(searches) && plan?.isSearch) return undefined;
+  for (const [at, { rivals }] of accesses.entries()) {
+    if (rivals === undefined) continue;
+    const page = await estimate(query, rivals.flat());
+    if (page.sorted?.isRefused) return page;
+    accesses[at] = smallestUnion(rivals, page.sorted?.estimates ?? []);
+  }
   const [first] = accesses;
   if (first === undefined) return refreshTraits(query, planning);
   const shardKey = plan?.partitionKey && !planning.isHinted ? collection?.shardKey : undefined;
   const rivalsScope = shardKey !== undefined && !accesses.some((one) => one.leadingFields.includes(shardKey));
   if (accesses.length === 1 && !rivalsScope) return { access: first, fallback: undefined };
-  const views = accesses.flatMap((access) => access.views);
-  const page = await probe(
-    query,
-    views,
-    accesses.map(({ estimated }) => estimated),
-  );
+  const page = await estimate(query, accesses);
   const { isRefused, estimates = [], scopeCount = Infinity } = page.sorted ?? {};
   if (isRefused) return page;
   const plans = ranked(accesses, estimates, {
@@ -194,6 +202,12 @@ async function probe(
   const page = await query.sortedPage({ branches: [], assumed: assumedOf(views), groups }, 1);
   learn(views, page);
   return page;
+}
+
+function estimate(query: ScannedQuery, accesses: readonly IndexAccess[]): Promise<ScanResult> {
+  const views = accesses.flatMap((access) => access.views);
+  const groups = accesses.map(({ estimated }) => estimated);
+  return probe(query, views, groups);
 }
 
 /**

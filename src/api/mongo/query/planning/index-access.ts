@@ -66,10 +66,14 @@ export interface IndexAccess {
   readonly mayRepeat: boolean;
   /** Whether the bounds name one key of a unique index. */
   readonly isSingle: boolean;
+  /** For a union in which some branch has several plans of equal order: those of each branch. */
+  readonly rivals?: readonly (readonly IndexAccess[])[];
 }
 
 /** At most this many ranges are merged for a sort, as in MongoDB. */
 const MERGED_MAX = 200;
+/** At most this many conditions on one array get a plan each. */
+const LEADS_MAX = 32;
 /** Each pass over more intervals is a step of its own. */
 const INTERVALS_PER_STEP = 1_024;
 /** The keys whose order depends on the collation. */
@@ -77,34 +81,63 @@ const TEXT_KEYS: KeyIntervals = [[KEY_TAGS.string, KEY_TAGS.binData]];
 
 type Bounds = readonly (KeyIntervals | null)[];
 
+interface Confined {
+  readonly bounds: Bounds;
+  readonly used: readonly Condition[];
+  /** The conditions on an array that could have bounded its field in place of the used one. */
+  readonly passedOver: readonly Condition[];
+  readonly isExact: boolean;
+}
+
 const rootOf = (field: string): string => field.split('.', 1)[0] as string;
 const arePoints = (intervals: KeyIntervals | null | undefined): intervals is KeyIntervals =>
   intervals?.every(isPoint) === true;
 
 /**
- * The plan for one index. Undefined if the index may lack matching documents, or helps neither conditions nor
- * sort.
+ * The plans for one index; none if the index may lack matching documents, or helps neither conditions nor
+ * sort. Different elements of an array may meet different conditions, so each of those leads a plan.
  */
-export function* accessOf(
+export function* accessesOf(
   view: SortedView,
   traits: IndexTraits,
   request: AccessRequest,
-): Steps<IndexAccess | undefined> {
+): Steps<IndexAccess[]> {
   const { index, sorted } = view;
-  const { conjunction, sort, isHinted, within } = request;
+  const { conjunction, sort, isHinted } = request;
   const { conditions } = conjunction;
-  const { where, isSparse } = sorted.definition;
-  const isNamed = (field: string) => conditions.some((one) => one.field === field);
-  if (!isHinted && !where && !isNamed(index.fields[0] as string) && !sort?.has(index.fields[0] as string))
-    return undefined;
+  const first = index.fields[0] as string;
+  const isNamed = conditions.some(({ field }) => field === first);
+  if (!isHinted && !sorted.definition.where && !isNamed && !sort?.has(first)) return [];
   // An index of derived keys lacks the documents that have none.
-  if (sorted.definition.derived && !isNamed(index.fields[0] as string)) return undefined;
+  if (sorted.definition.derived && !isNamed) return [];
   const target = {
     index: sorted,
     comparesStrings: view.collationName === request.collationName,
     isMultikey: true,
   };
-  const { bounds, used, isExact } = yield* boundsOf(view, traits, conditions, target);
+  const all = [yield* boundsOf(view, traits, conditions, target)];
+  for (const lead of (all[0] as Confined).passedOver)
+    if (all.length < LEADS_MAX && !all.some(({ used }) => used.includes(lead)))
+      all.push(yield* boundsOf(view, traits, conditions, target, lead));
+  const accesses: IndexAccess[] = [];
+  for (const confined of all) {
+    const access = accessOf(view, traits, request, target, confined);
+    if (access !== undefined) accesses.push(access);
+    if (confined.bounds.some((own) => own !== null && own.length > INTERVALS_PER_STEP)) yield;
+  }
+  return accesses;
+}
+
+function accessOf(
+  view: SortedView,
+  traits: IndexTraits,
+  { conjunction, sort, isHinted, within }: AccessRequest,
+  target: KeyTarget,
+  { bounds, used, isExact }: Confined,
+): IndexAccess | undefined {
+  const { index, sorted } = view;
+  const { conditions } = conjunction;
+  const { where, isSparse } = sorted.definition;
   const requiresValue = (field: string, part: number) =>
     (bounds[part] && !overlaps(bounds[part], NULL_KEYS)) || conditions.some((one) => isPresence(one, field));
   const isComplete = index.partialFilter
@@ -112,7 +145,7 @@ export function* accessOf(
     : !isSparse || index.fields.some(requiresValue);
   if (!isComplete && !isHinted) return undefined;
   const order = sort && orderOf(view, traits, bounds, sort, target.comparesStrings);
-  const isSubset = isSparse ? isNamed(index.fields[0] as string) : where !== undefined;
+  const isSubset = isSparse ? conditions.some(({ field }) => field === index.fields[0]) : where !== undefined;
   if (!isHinted && !bounds[0] && !isSubset && order === undefined) return undefined;
 
   const patterns = sorted.collation ? [] : patternsOf(index.fields, used);
@@ -135,7 +168,6 @@ export function* accessOf(
     order: order.parts,
   }));
   const leading = bounds.findIndex((own) => !arePoints(own));
-  if (bounds.some((own) => own !== null && own.length > INTERVALS_PER_STEP)) yield;
   const boundedAt = (_: string, part: number) => bounds[part] !== null;
   const isCut = order?.parts.some(({ part }) => (traits[part] ?? 0) & TRAITS.cut);
   return {
@@ -169,8 +201,10 @@ function* boundsOf(
   traits: IndexTraits,
   conditions: readonly Condition[],
   target: KeyTarget,
-): Steps<{ bounds: Bounds; used: Condition[]; isExact: boolean }> {
+  lead?: Condition,
+): Steps<Confined> {
   const used: Condition[] = [];
+  const passedOver: Condition[] = [];
   /**
    * For each top-level field that holds arrays: the first condition used, which selects one of their
    * elements.
@@ -187,14 +221,19 @@ function* boundsOf(
       const keys = condition.field === field && (yield* keysOfConditionSteps(condition, own));
       if (keys) usable.push({ condition, keys });
     }
-    usable.sort((a, b) => Number(arePoints(b.keys.intervals)) - Number(arePoints(a.keys.intervals)));
+    const rankOf = ({ condition, keys }: (typeof usable)[number]) =>
+      condition === lead ? 2 : Number(arePoints(keys.intervals));
+    usable.sort((a, b) => rankOf(b) - rankOf(a));
     let intervals: KeyIntervals | undefined;
     for (const { condition, keys } of usable) {
       // Different elements may satisfy two conditions, unless one `$elemMatch` holds both.
       const first = isMultikey ? chosen.get(rootOf(field)) : undefined;
       const { element } = condition;
       const isSameElement = element !== undefined && element === first?.condition.element;
-      if (first && !(isSameElement && (element.isOnValue || !(isNested || first.isNested)))) continue;
+      if (first && !(isSameElement && (element.isOnValue || !(isNested || first.isNested)))) {
+        if (first.condition.field === field) passedOver.push(condition);
+        continue;
+      }
       if (isMultikey && first === undefined) chosen.set(rootOf(field), { condition, isNested });
       intervals = intersectionOf(intervals ?? ALL_KEYS, keys.intervals);
       isExact &&= keys.isExact;
@@ -205,7 +244,7 @@ function* boundsOf(
     isExact &&= cut === intervals;
     bounds.push(cut ?? null);
   }
-  return { bounds, used, isExact };
+  return { bounds, used, passedOver, isExact };
 }
 
 function irregularBounds(intervals: KeyIntervals | null, bits: number): KeyIntervals | null {

@@ -3,7 +3,7 @@ import type { Steps } from '../../../../base/index.ts';
 import type { IndexTraits } from '../../../../engine/index.ts';
 import type { SortedView } from '../../catalog/sorted-definition.ts';
 import { conjunctionOf } from './conditions.ts';
-import { type AccessRequest, accessOf, type IndexAccess, unionOfAccesses } from './index-access.ts';
+import { type AccessRequest, accessesOf, type IndexAccess, unionOfAccesses } from './index-access.ts';
 
 export interface Planning extends AccessRequest {
   readonly views: readonly SortedView[];
@@ -13,15 +13,14 @@ export interface Planning extends AccessRequest {
 /** How deep `$or` may nest and still be planned. */
 const CHOICE_DEPTH_MAX = 3;
 const BRANCHES_PER_STEP = 16;
+/** With more plans for the branches of an `$or`, estimating them all would cost more than it saves. */
+const RIVALS_MAX = 128;
 
 /** The candidate plans, without those that another plan equals or beats in every respect. */
 export function* candidatesOf(planning: Planning, depth = 0): Steps<IndexAccess[]> {
   const { views, traitsOf, conjunction } = planning;
   const all: IndexAccess[] = [];
-  for (const view of views) {
-    const access = yield* accessOf(view, traitsOf(view), planning);
-    if (access !== undefined) all.push(access);
-  }
+  for (const view of views) all.push(...(yield* accessesOf(view, traitsOf(view), planning)));
   const single = all.find(({ isSingle }) => isSingle);
   if (single !== undefined) return [single];
   const kept = all.filter(
@@ -30,16 +29,20 @@ export function* candidatesOf(planning: Planning, depth = 0): Steps<IndexAccess[
   );
   if (depth >= CHOICE_DEPTH_MAX || planning.isHinted) return kept;
   for (const branches of conjunction.choices.slice(0, CHOICE_DEPTH_MAX)) {
-    const members: IndexAccess[] = [];
+    const rivals: IndexAccess[][] = [];
     for (const branch of branches) {
       const isWhole = conjunction.isWhole && conjunction.choices.length === 1;
       const own = conjunctionOf(branch, { conditions: [...conjunction.conditions], choices: [], isWhole });
       const narrow = (yield* candidatesOf({ ...planning, conjunction: own }, depth + 1)).filter(isNarrow);
       if (narrow.length === 0) break;
-      members.push(narrow.reduce((best, one) => (meritOf(one) > meritOf(best) ? one : best)));
-      if (members.length % BRANCHES_PER_STEP === 0) yield;
+      const best = narrow.reduce((leader, one) => (meritOf(one) > meritOf(leader) ? one : leader));
+      rivals.push([best, ...narrow.filter((one) => one !== best && one.orderedFields >= best.orderedFields)]);
+      if (rivals.length % BRANCHES_PER_STEP === 0) yield;
     }
-    if (members.length === branches.length) kept.push(unionOfAccesses(members));
+    if (rivals.length < branches.length) continue;
+    const union = unionOfAccesses(rivals.map(([best]) => best as IndexAccess));
+    const count = rivals.flat().length;
+    kept.push(count > rivals.length && count <= RIVALS_MAX ? { ...union, rivals } : union);
   }
   return kept;
 }
@@ -54,6 +57,8 @@ function isSubset({ index }: SortedView): boolean {
 }
 
 function dominates(one: IndexAccess, other: IndexAccess): boolean {
+  // Two plans of one index differ in their bounds, which only estimates can compare.
+  if (one.views[0] === other.views[0]) return false;
   if (one.orderedFields < other.orderedFields || other.views.some(isSubset)) return false;
   return other.boundedFields.every((field) => one.leadingFields.includes(field));
 }
@@ -88,4 +93,14 @@ export function ranked(
     return { access, entries, cost: access.orderedFields > 0 ? 0.75 * share * entries : entries };
   });
   return costs.sort((a, b) => a.cost - b.cost || meritOf(b.access) - meritOf(a.access));
+}
+
+/** The union of each branch's smallest plan. `estimates` has the entries of all `rivals`, in their order. */
+export function smallestUnion(
+  rivals: NonNullable<IndexAccess['rivals']>,
+  estimates: readonly number[],
+): IndexAccess {
+  const rest = [...estimates];
+  const smallest = rivals.map((plans) => ranked(plans, rest.splice(0, plans.length), { sortFields: 0 })[0]);
+  return unionOfAccesses(smallest.map((one) => (one as Ranked).access));
 }
