@@ -13,7 +13,8 @@ import { stageContext } from './stage-context.ts';
 
 /** The radius of the first ring as a share of the widest: 100 m on the Earth. */
 const FIRST_SHARE = 5e-6;
-const GROWTH = { empty: 4, other: 2 };
+/** Limits the factor between two radii. Each ring costs about as much as reading fifty documents. */
+const GROWTH = { least: 2, most: 8, empty: 4 };
 
 interface Ring {
   readonly radius: number;
@@ -21,13 +22,19 @@ interface Ring {
   readonly documents: Batches;
 }
 
-async function* ringsOf(query: Query, near: Nearness, takesAll: boolean): AsyncGenerator<Ring> {
+/** The next ring should hold the `expected` documents, if they lie as densely as the `found` ones. */
+function growthOf(expected: number | undefined, found: number, isEmpty: boolean): number {
+  if (expected === undefined || found >= expected) return isEmpty ? GROWTH.empty : GROWTH.least;
+  return Math.max(GROWTH.least, Math.min(GROWTH.most, 2 * Math.sqrt(expected / found)));
+}
+
+async function* ringsOf(query: Query, near: Nearness, expected: number | undefined): AsyncGenerator<Ring> {
   const search = nearSearchOf(query.plan?.searchViews ?? [], near);
   if (search === undefined) return yield { radius: Infinity, documents: query.byPaths() };
   const { view, ballOf, distanceMax } = search;
   let read: KeyIntervals = [];
   let radius =
-    takesAll && near.most < distanceMax ? near.most : Math.max(near.least, FIRST_SHARE * distanceMax);
+    expected === undefined && near.most < distanceMax ? near.most : Math.max(near.least, FIRST_SHARE * distanceMax);
   for (;;) {
     const isLast = radius >= Math.min(near.most, distanceMax);
     const keys = intersectionOf(keysOfRegion([ballOf(isLast ? near.most : radius)]), complementOf(read));
@@ -38,7 +45,7 @@ async function* ringsOf(query: Query, near: Nearness, takesAll: boolean): AsyncG
     if (isLast || scan === undefined) return yield { radius: Infinity, documents };
     yield { radius, documents };
     read = unionOf([...read, ...keys]);
-    radius *= query.stats.examined === before ? GROWTH.empty : GROWTH.other;
+    radius *= growthOf(expected, query.stats.examined, query.stats.examined === before);
   }
 }
 
@@ -52,7 +59,7 @@ export async function* nearestFirst(query: Query, near: Nearness, limit?: number
   /** The documents that were read, and lie beyond the ring. */
   let beyond = new Spool('Sort', context);
   try {
-    for await (const { radius, documents } of ringsOf(query, near, expected === undefined)) {
+    for await (const { radius, documents } of ringsOf(query, near, expected)) {
       const [sorter, earlier] = [new Sorter('Sort', byDistance, context, limit), beyond];
       const add = (row: Keyed) => ((row[0][0] as number) <= radius ? sorter : beyond).add(row);
       beyond = new Spool('Sort', context);

@@ -298,3 +298,17 @@ test('collations are listed in full, and the listed definitions can be created a
   }
   await expect(index('copy', { a: 1 }, { collation: { locale: 'fr' } })).rejects.toMatchObject({ code: 86 });
 });
+
+test('the nearest ten of places that lie 10 km apart take four rings', async () => {
+  const at = (x, y) => ({ type: 'Point', coordinates: [x / 10, y / 10] });
+  await index('towns', { at: '2dsphere' });
+  const places = Array.from({ length: 400 }, (_, n) => at(n % 20, Math.floor(n / 20)));
+  await insert('towns', 'at', places);
+  const query = { filter: { at: { $near: { $geometry: at(10.2, 10.3) } } }, limit: 10 };
+  await regions.until(client.find('towns', query));
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  const found = await regions.until(client.find('towns', query));
+  expect(scan).toHaveBeenCalledTimes(4);
+  scan.mockRestore();
+  expect(found.map(({ _id }) => _id)).toEqual([210, 230, 211, 231, 209, 190, 229, 191, 250, 189]);
+});

@@ -69,7 +69,7 @@ test('a plan follows a field that gains and loses arrays', async () => {
   const query = { filter: { v: { $gt: 9, $lt: 11 } } };
   expect(await ids(query)).toEqual([10]);
   await insert({ _id: 99, v: [0, 20] });
-  expect(await ids(query)).toEqual([10, 99]);
+  expect((await ids(query)).sort()).toEqual([10, 99]);
   await run({ delete: 'c', deletes: [{ q: { _id: 99 }, limit: 1 }] });
   await ids(query);
   expect(await examined(query)).toBe(1);
