@@ -34,7 +34,7 @@ import type { OtherShards } from '../items-interface.ts';
 import type { QueryRequest } from '../messages.ts';
 import { LOOKUP_CHARGE, roundCharge } from '../requests/charge.ts';
 import { indexingLimit } from '../requests/indexing-backlog.ts';
-import type { Pace } from '../requests/pace.ts';
+import { lateTurnOf, type Pace } from '../requests/pace.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { ResumableWork, SUSPENDED } from '../requests/resumable-work.ts';
 import { timedFunctionCaller } from '../scripts/function-caller.ts';
@@ -134,15 +134,17 @@ export class RangeReader {
     const { openSource, otherShards, transactions } = this.#options;
     const { handle, step, parts, withUnindexed, request } = range;
     const { transaction } = request;
-    const onIndexing = indexingLimit(this.#options, pace);
+    // Suspended work keeps its snapshot. A repeated read could chase busy writers' new items for ever.
+    const onIndexing = request.maySuspend ? undefined : indexingLimit(this.#options, pace);
+    const lateTurn = lateTurnOf(pace);
     const open = (one: PartitionReader): Promise<QuerySource> => {
       if (transaction !== undefined) {
         const overlayNow = () => transactions.get(transaction).overlay(one);
-        return openSource(one, { withUnindexed, onIndexing, overlayNow });
+        return openSource(one, { withUnindexed, onIndexing, lateTurn, overlayNow });
       }
-      if (cells === undefined) return openSource(one, { withUnindexed, onIndexing });
+      if (cells === undefined) return openSource(one, { withUnindexed, onIndexing, lateTurn });
       return openLiveCells(handle, one, cells, {
-        open: (view) => openSource(one, { onIndexing, ...view }),
+        open: (view) => openSource(one, { onIndexing, lateTurn, ...view }),
         turn: pace.turn,
       });
     };

@@ -49,7 +49,7 @@ import type {
 } from '../model-operations.ts';
 import { scanCharge } from '../requests/charge.ts';
 import { indexingLimit } from '../requests/indexing-backlog.ts';
-import { beginPace } from '../requests/pace.ts';
+import { beginPace, lateTurnOf } from '../requests/pace.ts';
 import type { TokenSeal } from '../requests/token-seal.ts';
 import type { OpenTransactions } from '../transactions/open-transactions.ts';
 import type { PreparedTransactions } from '../transactions/prepared-transactions.ts';
@@ -371,13 +371,14 @@ export class ModelReads {
 
   #openSource(
     partition: PartitionReader,
-    { transaction }: ScanContext,
+    { transaction, page }: ScanContext,
     onIndexing: () => void,
   ): Promise<QuerySource> {
     const { host, transactions } = this.#options;
-    if (transaction === undefined) return host.openSource(partition, { onIndexing });
+    const lateTurn = lateTurnOf(page.pace);
+    if (transaction === undefined) return host.openSource(partition, { onIndexing, lateTurn });
     const overlayNow = () => transactions.get(transaction).overlay(partition);
-    return host.openSource(partition, { onIndexing, overlayNow });
+    return host.openSource(partition, { onIndexing, lateTurn, overlayNow });
   }
 
   /** The partitions, once they cover the session token; or the result from a region where they do. */

@@ -2,6 +2,7 @@
  * After a bulk load, a read of an index must first compute the terms of thousands of unflushed items, which
  * can take longer than one operation may. The read then ends before its deadline, and the engine that the API
  * has called repeats it with a new one. The items keep their terms, so each attempt continues the work.
+ * A query that may be suspended needs no repeat.
  */
 import { DatabaseError } from '../../errors/index.ts';
 import type { Runtime } from '../../runtime/index.ts';

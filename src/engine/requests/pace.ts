@@ -70,3 +70,11 @@ export function beginPace(
     },
   };
 }
+
+/**
+ * A `SourceView.lateTurn`. A source can work for long without a row, so that of an overdue page must hurry,
+ * be suspended and time out with the page.
+ */
+export function lateTurnOf(pace: Pace): () => Promise<void> | undefined {
+  return () => (pace.isOverdue() ? pace.turn() : undefined);
+}

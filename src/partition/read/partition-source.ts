@@ -57,7 +57,9 @@ export interface SourceView {
   /** Includes items that have expired or whose key is being deleted, for callers that remove them. */
   readonly withExpired?: boolean;
   /** Called after each step of computing dirty items' terms. It may throw to end the read. */
-  readonly onIndexing?: () => void;
+  readonly onIndexing?: (() => void) | undefined;
+  /** Asked wherever the source yields. A promise takes the place of the source's own turn. */
+  readonly lateTurn?: () => Promise<void> | undefined;
 }
 
 /** What all sources of a host share. */
@@ -94,9 +96,10 @@ export async function openSource(
   view.onSnapshot?.();
   // This synchronous step captures the whole state. The overlays then enter their new versions with yields.
   const overlays = overlaysOf(partition, dependencies, view, overlay);
-  const source = new PartitionSource(partition, store, dependencies, view, overlays);
+  const turn = () => view.lateTurn?.() ?? dependencies.turn();
+  const source = new PartitionSource(partition, store, { blocks: dependencies.blocks, turn }, view, overlays);
   try {
-    while (!overlays.enter()) await dependencies.turn();
+    while (!overlays.enter()) await turn();
     await partition.settled(source.lsn);
     return source;
   } catch (error) {
@@ -108,7 +111,7 @@ export async function openSource(
 function overlaysOf(
   partition: PartitionReader,
   { scheduler }: SourceDependencies,
-  { withExpired = false, withUnindexed = false, onIndexing }: SourceView,
+  { withExpired = false, withUnindexed = false, onIndexing, lateTurn }: SourceView,
   transaction: TransactionOverlay | undefined,
 ): SnapshotOverlays {
   const { indexer } = partition.indexes;
@@ -127,7 +130,7 @@ function overlaysOf(
     withUnindexed,
     expired,
     hasExpired: expired.length === 0 ? undefined : hasExpired,
-    turn: () => budget.turn(),
+    turn: () => lateTurn?.() ?? budget.turn(),
     onIndexing,
   });
 }
@@ -158,7 +161,7 @@ class PartitionSource implements QuerySource {
   constructor(
     partition: PartitionReader,
     store: Store,
-    { blocks, turn }: SourceDependencies,
+    { blocks, turn }: Pick<SourceDependencies, 'blocks' | 'turn'>,
     view: SourceView,
     overlays: SnapshotOverlays,
   ) {

@@ -43,6 +43,24 @@ test.each([
   expect(advance).toHaveBeenCalledTimes(NUMBERS.length);
 });
 
+test('a NoSQL query ends, although writers add items as fast as it indexes them', async () => {
+  const deployment = await EngineDeployment.open();
+  onTestFinished(() => deployment.close());
+  await deployment.makeContainer();
+  const client = sqlClient(deployment);
+  const writes = NUMBERS.map((n) => client.upsert({ id: `${n}`, n }));
+  await Promise.all(writes);
+  const advance = slowIndexing((ms) => {
+    deployment.stoodStillMs += ms;
+    // These writes may time out, because the clock jumps.
+    if (writes.length < 400) writes.push(client.upsert({ id: `late ${writes.length}`, n: 0 }).catch(String));
+  });
+  expect(await client.rows('SELECT VALUE c.n FROM c WHERE c.n > 58', 10, KEY_P)).toEqual([59]);
+  expect(advance).toHaveBeenCalledTimes(NUMBERS.length);
+  advance.mockRestore();
+  await Promise.all(writes);
+});
+
 test.each([{ $text: { $search: 'w59' } }, { g: { $near: { $geometry: pointOf(59), $maxDistance: 10 } } }])(
   'MongoDB answers %j, unless maxTimeMS ends it',
   async (filter) => {
