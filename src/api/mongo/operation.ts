@@ -143,11 +143,12 @@ export type Modification = Body<Buffer | undefined, Modified>;
 /** What a statement may do with its transaction; see session/transaction.ts. */
 export interface OpenTransaction {
   noteRead(place: DocumentPlace): void;
+  /** `known` spares the read: it is the row in the transaction's view, or `new` if there can be none. */
   modify(
     operation: Operation,
     place: DocumentPlace,
     modification: Modification,
-    isNew?: boolean,
+    known?: Buffer | 'new',
   ): Promise<void>;
   commit(operation: Operation): Promise<void>;
   abort(): void;

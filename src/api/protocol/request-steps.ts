@@ -58,6 +58,12 @@ export class RequestSteps {
     return this.#hasEffect;
   }
 
+  /** Call it for a write of the request that has not passed `write`. */
+  noteEffect(): void {
+    this.#hasEffect = true;
+    this.#progressMs = this.#runtime.monotonicMs();
+  }
+
   /** Runs a read that precedes all writes. Once the request has begun, it waits for its budget. */
   admit<T>(step: () => Promise<T>): Promise<T> {
     return this.#admission?.run(step) ?? step();

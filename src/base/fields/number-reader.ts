@@ -12,7 +12,7 @@ const SMALL_BIT = 0x20;
 const SMALL_E = 0x65;
 /** Integers below this, and these powers of ten, are exact doubles, so a quotient rounds correctly. */
 const EXACT_END = 2 ** 53;
-const POWERS = Float64Array.from({ length: 23 }, (_, power) => Number(`1e${power}`));
+export const POWERS = Float64Array.from({ length: 23 }, (_, power) => Number(`1e${power}`));
 /** A number below this can take four more digits and stay exact. */
 const ROOM_END = 9e11;
 /** Multiplying by this splits a double into two halves, whose products are exact. */
@@ -118,7 +118,7 @@ function longQuotient(head: number, factor: number, tail: number, power: number)
 }
 
 /** What the rounded `product` of `a` and `b` lacks of the true one (Dekker, 1971). */
-function productError(a: number, b: number, product: number): number {
+export function productError(a: number, b: number, product: number): number {
   const aHigh = SPLITTER * a - (SPLITTER * a - a);
   const bHigh = SPLITTER * b - (SPLITTER * b - b);
   const aLow = a - aHigh;

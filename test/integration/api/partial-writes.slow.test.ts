@@ -16,15 +16,17 @@ async function open(api, settings = {}) {
     await regions.close();
     expect(regions.failures).toEqual([]);
   });
-  /** The engine refuses the calls of `operation` with these numbers, from 1 on. */
-  const refuse = (operation, code, ...numbers) => {
+  /** The engine refuses the calls of one or several `operations` with these numbers, from 1 on. */
+  const refuse = (operations, code, ...numbers) => {
     vi.restoreAllMocks();
     const { items } = endpoint('A').engine;
-    const real = items[operation].bind(items);
     let count = 0;
-    vi.spyOn(items, operation).mockImplementation((...all) =>
-      numbers.includes(++count) ? Promise.reject(new DatabaseError(code, 'Refused.')) : real(...all),
-    );
+    for (const operation of [operations].flat()) {
+      const real = items[operation].bind(items);
+      vi.spyOn(items, operation).mockImplementation((...all) =>
+        numbers.includes(++count) ? Promise.reject(new DatabaseError(code, 'Refused.')) : real(...all),
+      );
+    }
   };
   return { regions, endpoint: endpoint('A'), refuse };
 }
@@ -118,12 +120,13 @@ describe('MongoDB', () => {
   });
 
   test('updateMany that has changed a document fails with a code that nobody retries', async () => {
-    const { refuse, run } = await openCollection(20);
+    const { refuse, run } = await openCollection(100);
     for (const code of REFUSALS) {
-      refuse('modify', code, 20);
+      // The second block is refused, and so is its first document when that is written alone.
+      refuse(['transact', 'modify'], code, 2, 3);
       await expect(run(INCREMENT), code).rejects.toMatchObject({ index: 0, code: 50 });
     }
-    refuse('modify', 'TooManyRequests', ...range(21));
+    refuse(['transact', 'modify'], 'TooManyRequests', ...range(102));
     await expect(run(INCREMENT)).rejects.toMatchObject({ code: 16500 });
   });
 });

@@ -86,7 +86,8 @@ export function itemName(name: string, isRoot: boolean): string {
   return isReserved ? ESCAPE + name : name;
 }
 
-function fieldName(name: string): string {
+/** The inverse of `itemName`. */
+export function fieldName(name: string): string {
   return name[0] === ESCAPE ? name.slice(1, name.endsWith(ESCAPE) ? -1 : undefined) : name;
 }
 

@@ -10,8 +10,8 @@ import { toMongoError } from '../error-reply.ts';
 import type { Operation, Services, Trimmer } from '../operation.ts';
 import { patientOperation } from '../patient-operation.ts';
 import { type Query, wholeCollection } from '../query/query.ts';
+import { settleAll } from '../write/batch.ts';
 import { modifyDocument } from '../write/documents.ts';
-import { settleAll } from '../write/write-batch.ts';
 
 /**
  * A collection with more documents gets no `Ledger`: its BSON size is estimated from the size of its items.

@@ -6,7 +6,7 @@ import { collectionNameOf } from '../catalog/namespace.ts';
 import type { Fields } from '../fields.ts';
 import type { Operation, Services } from '../operation.ts';
 import { catalogTimestamp } from '../session/cluster-time.ts';
-import { settleAll } from '../write/write-batch.ts';
+import { settleAll } from '../write/batch.ts';
 import { type EventKey, eventKey, firstKeyAt, unixMsOfKey } from './event-key.ts';
 import { type DecodedToken, decodeToken, seenText, TokenPacker, type Watched } from './resume-token.ts';
 import { type StreamPosition, updatePosition } from './stream-position.ts';

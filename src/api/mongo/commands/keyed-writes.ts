@@ -18,7 +18,7 @@ import { type Command, type Commands, Operation, type Services, type WritePositi
 import { admitAsWhole } from '../patient-operation.ts';
 import { queryOf } from '../query/query.ts';
 import { readCommandInTurns } from '../wire/command-reader.ts';
-import { unlessInvalid } from '../write/write-batch.ts';
+import { unlessInvalid } from '../write/batch.ts';
 import { WRITE_COMMANDS } from './writes.ts';
 
 interface SentWrite extends Pick<Operation, 'retry' | 'decided'> {

@@ -20,9 +20,9 @@ import { ChangeReader } from '../change-stream/change-reader.ts';
 import type { Operation } from '../operation.ts';
 import { patientOperation } from '../patient-operation.ts';
 import { Query, wholeCollection } from '../query/query.ts';
+import { settleAll, WRITES_AT_ONCE } from '../write/batch.ts';
 import { insertDocument, modifyDocument } from '../write/documents.ts';
 import { awaitLateWrites, demandWritersOnline, SETTLE_MS_MAX } from '../write/late-writes.ts';
-import { settleAll, WRITES_AT_ONCE } from '../write/write-batch.ts';
 import { onceReplicated } from '../write/write-concern.ts';
 
 export interface Move {

@@ -26,8 +26,9 @@ import type { Batches } from '../pipeline/index.ts';
 import { sliced } from '../query/light-batches.ts';
 import { wholeCollection } from '../query/query.ts';
 import { sourceOf } from '../session/cursors.ts';
+import { settleAll, WRITES_AT_ONCE } from '../write/batch.ts';
 import { insertDocument, withId } from '../write/documents.ts';
-import { settleAll, WRITES_AT_ONCE, WriteBatch } from '../write/write-batch.ts';
+import { WriteBatch } from '../write/write-batch.ts';
 
 const PREFIX = 'system.buckets.';
 

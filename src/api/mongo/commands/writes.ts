@@ -6,30 +6,22 @@ import { deferrable } from '../expression/index.ts';
 import { Fields } from '../fields.ts';
 import type { Command, Commands, Operation } from '../operation.ts';
 import { compileProjection } from '../projection/index.ts';
+import { projectedFields } from '../query/covered-fields.ts';
 import { type Query, queryOf } from '../query/query.ts';
-import { compileUpdate, type Updater } from '../update/index.ts';
-import type { BlockRules } from '../write/blocks.ts';
+import { compileUpdate, PartialDocument, type Updater } from '../update/index.ts';
+import { type BlockRules, WRITES_AT_ONCE } from '../write/batch.ts';
 import { reasonOfDelete, reasonOfFindAndModify, reasonOfUpdate } from '../write/deciding.ts';
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
-import { JointSearch, SearchAhead } from '../write/joint-search.ts';
-import { upsert, writeMatches } from '../write/matches.ts';
-import {
-  type Counts,
-  describeUpsert,
-  guardOf,
-  guessOf,
-  namesDocument,
-  pointWriteOf,
-} from '../write/point-writes.ts';
+import { SearchAhead } from '../write/joint-search.ts';
+import { lookAhead } from '../write/look-ahead.ts';
+import { type Selection, upsert, writeMatches } from '../write/matches.ts';
+import { BLOCK_STATEMENTS, type Counts, describeUpsert, type WriteStatement } from '../write/point-writes.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
-import { WRITES_AT_ONCE, WriteBatch } from '../write/write-batch.ts';
+import { WriteBatch } from '../write/write-batch.ts';
 
 const UPDATE_FIELDS = ['q', 'u', 'upsert', 'multi', 'collation', 'arrayFilters', 'hint'];
 const DELETE_FIELDS = ['q', 'limit', 'collation', 'hint'];
-const BLOCK_STATEMENTS = { shared: 8, own: 32 };
-/** In a smaller batch, guessing that upserts have no match is not worth its cost if they have one. */
-const GUESSES_MIN = 16;
 
 /** The query of a write. Other regions count its races if `reasonOf` finds that it has a condition. */
 function guardedQuery(operation: Operation, statement: Fields, reasonOf: typeof reasonOfUpdate): Query {
@@ -75,38 +67,37 @@ async function checkStatements(
   }
 }
 
-function updateBlocks(operation: Operation, { statements }: WriteBatch<Counts>): BlockRules<Counts> {
-  let mayGuess = statements.length >= GUESSES_MIN;
-  const onMiss = () => {
-    mayGuess = false;
-  };
-  return {
-    statementsMax: BLOCK_STATEMENTS,
-    isCandidate: (body, collection) =>
-      !body.get('multi') &&
-      (namesDocument(body, collection) || (mayGuess && guardOf(body, collection) !== undefined)),
-    prepare(body, collection) {
-      const statement = new Fields('update.updates', body);
-      const query = guardedQuery(operation, statement, reasonOfUpdate);
-      if (query.collection?.record.rid !== collection.record.rid) return undefined;
-      const updater = updaterOf(statement, 'u', query);
-      if (query.plan?.key !== undefined) return pointWriteOf(query, updater, statement.flag('upsert'));
-      const guard = mayGuess ? guardOf(body, collection) : undefined;
-      return guard && guessOf(query, updater, guard, onMiss);
-    },
-  };
+function updateOf(
+  operation: Operation,
+  body: Doc,
+): Omit<WriteStatement, 'collection'> & { updater: Updater } {
+  const statement = new Fields('update.updates', body);
+  const query = guardedQuery(operation, statement, reasonOfUpdate);
+  const updater = updaterOf(statement, 'u', query);
+  const isMulti = statement.flag('multi');
+  if (isMulti && updater.kind === 'replacement')
+    throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
+  return { query, updater, isMulti, isUpsert: statement.flag('upsert') };
 }
 
-function deleteBlocks(operation: Operation): BlockRules<Counts> {
+function deleteOf(operation: Operation, body: Doc): Omit<WriteStatement, 'collection'> {
+  const statement = new Fields('delete.deletes', body);
+  const query = guardedQuery(operation, statement, reasonOfDelete);
+  return { query, updater: 'delete', isMulti: statement.count('limit') === 0, isUpsert: false };
+}
+
+function blockRulesOf(operation: Operation, compile: typeof deleteOf): BlockRules<Counts, WriteStatement> {
   return {
     statementsMax: BLOCK_STATEMENTS,
-    isCandidate: namesDocument,
+    isCandidate: (body) => (body.get('q') as Doc).size > 0,
     prepare(body, collection) {
-      const query = guardedQuery(operation, new Fields('delete.deletes', body), reasonOfDelete);
-      return query.collection?.record.rid === collection.record.rid
-        ? pointWriteOf(query, 'delete')
-        : undefined;
+      const { query, updater, isMulti, isUpsert } = compile(operation, body);
+      // A statement on many documents has no retry record, and a block would give it one.
+      if (isMulti && operation.retry !== undefined) return undefined;
+      const isCurrent = query.collection?.record.rid === collection.record.rid;
+      return isCurrent ? { collection: query.collection, query, updater, isMulti, isUpsert } : undefined;
     },
+    locate: lookAhead,
   };
 }
 
@@ -116,19 +107,13 @@ async function update(operation: Operation): Promise<Doc> {
     checkStatement('update.updates', body, UPDATE_FIELDS, 'u'),
   );
   const inserts = batch.isOrdered ? undefined : new InsertQueue();
-  const joint = batch.isOrdered ? undefined : new JointSearch();
   const ahead = operation.transaction && new SearchAhead(batch.statements);
   const independence = (body: Doc) => independenceOf(operation, body);
   const execute = async (body: Doc, position: number): Promise<Counts> => {
-    const statement = new Fields('update.updates', body);
-    const query = guardedQuery(operation, statement, reasonOfUpdate);
-    const updater = updaterOf(statement, 'u', query);
-    const isMulti = statement.flag('multi');
-    if (isMulti && updater.kind === 'replacement')
-      throw new MongoError('FailedToParse', 'multi update is not supported for replacement-style update');
-    const write = statement.flag('upsert') ? upsert : writeMatches;
+    const { query, updater, isMulti, isUpsert } = updateOf(operation, body);
+    const write = isUpsert ? upsert : writeMatches;
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position, describeUpsert);
-    const search = joint ?? ahead?.at(position);
+    const search = ahead?.at(position);
     const turn = write === upsert ? inserts?.join() : undefined;
     try {
       const { matched, modified, after } = await write(query, updater, { isMulti, retry, turn, search });
@@ -142,7 +127,7 @@ async function update(operation: Operation): Promise<Doc> {
       turn?.leave();
     }
   };
-  await batch.run(execute, independence, updateBlocks(operation, batch));
+  await batch.run(execute, independence, blockRulesOf(operation, updateOf));
   let n = 0;
   let nModified = 0;
   const upserted: Doc[] = [];
@@ -163,19 +148,15 @@ async function remove(operation: Operation): Promise<Doc> {
   );
   const independence = (body: Doc) => independenceOf(operation, body);
   const execute = async (body: Doc, position: number): Promise<Counts> => {
-    const statement = new Fields('delete.deletes', body);
-    const isMulti = statement.count('limit') === 0;
+    const { query, isMulti } = deleteOf(operation, body);
     const retry = isMulti ? undefined : RetryableStatement.of(operation, position);
-    const deleted = await writeMatches(guardedQuery(operation, statement, reasonOfDelete), 'delete', {
-      isMulti,
-      retry,
-    }).then(
+    const deleted = await writeMatches(query, 'delete', { isMulti, retry }).then(
       ({ matched }) => matched,
       (error: unknown) => earlierAttempt(error).writeCount,
     );
     return { matched: deleted, modified: deleted };
   };
-  await batch.run(execute, independence, deleteBlocks(operation));
+  await batch.run(execute, independence, blockRulesOf(operation, deleteOf));
   return batch.reply(doc({ n: [...batch.results.values()].reduce((sum, { matched }) => sum + matched, 0) }));
 }
 
@@ -192,7 +173,8 @@ async function findAndModify(operation: Operation): Promise<Doc> {
   const project = fields?.size ? compileProjection(fields, query.options.context, query.matcher) : undefined;
   const replyOf = (before: Doc | undefined, after: Doc | undefined): Doc => {
     const found = returnsNew ? after : before;
-    const value = found && (project?.(found) ?? found);
+    const value =
+      found && (project?.(found) ?? (before instanceof PartialDocument ? before.sent(found) : found));
     return doc({
       lastErrorObject: {
         n: (before ?? after) === undefined ? 0 : 1,
@@ -200,11 +182,15 @@ async function findAndModify(operation: Operation): Promise<Doc> {
         upserted: before === undefined ? after?.get('_id') : undefined,
       },
       value:
-        value && isHeavy(value) ? new RawDocument(deferrable('reply', encodeSteps(value))) : (value ?? null),
+        isDoc(value) && isHeavy(value)
+          ? new RawDocument(deferrable('reply', encodeSteps(value)))
+          : (value ?? null),
     });
   };
   const retry = RetryableStatement.of(operation, 0, replyOf);
-  const selection = { isMulti: false, sort: operation.document('sort'), retry, readsDeleted: true };
+  // Without a projection, the reply of an update is made from the item.
+  const returned = (isRemove ? undefined : project ? projectedFields(fields) : []) ?? 'all';
+  const selection: Selection = { isMulti: false, sort: operation.document('sort'), retry, returned };
   const writing = isRemove
     ? writeMatches(query, 'delete', selection)
     : (isUpsert ? upsert : writeMatches)(query, updaterOf(operation, 'update', query), selection);

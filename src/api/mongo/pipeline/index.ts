@@ -15,4 +15,14 @@ export { checkPipeline, runPipeline, runPlanned } from './run-pipeline.ts';
 export { isSearchStage } from './search-stages.ts';
 export { Sorter } from './sorter.ts';
 export { Spool } from './spool.ts';
-export { type Batches, batchesOf, type PipelineContext, type Source, type Target } from './stage.ts';
+export {
+  type Batches,
+  batchesOf,
+  gather,
+  MemoryMeter,
+  type MergeRules,
+  type PipelineContext,
+  readMatching,
+  type Source,
+  type Target,
+} from './stage.ts';

@@ -34,13 +34,8 @@ export interface PipelineContext extends Context {
   readonly search?: ((stage: Doc) => Batches) | undefined;
   /** For `$out`. `timeseries` is its option of that name. */
   replaceAll?(target: Target, input: Batches, timeseries?: Doc): Promise<void>;
-  /** For `$merge`. */
-  insert?(target: Target, document: Doc): Promise<void>;
-  /**
-   * For `$merge`: replaces the present version of a document in one atomic step, unless `change` returns
-   * undefined. False if the document is gone.
-   */
-  update?(target: Target, found: Doc, change: (present: Doc) => Doc | undefined): Promise<boolean>;
+  /** For `$merge`: writes some of its results. */
+  merge?(target: Target, results: readonly Doc[], rules: MergeRules): Promise<void>;
   /** For `$merge`: whether it may match the documents of the target by these dotted paths. */
   canMergeOn?(target: Target, fields: readonly string[]): boolean;
   /** Absent: nothing spills to disk. */
@@ -54,6 +49,19 @@ export interface PipelineContext extends Context {
   readonly geoField?: string | undefined;
   /** Whether a query has filtered and ordered the input as the leading `$geoNear` asks. */
   readonly isByDistance?: boolean;
+}
+
+/** What `$merge` does with each of its results. The functions throw the stage's errors. */
+export interface MergeRules {
+  /** The stage's context. */
+  readonly context: PipelineContext;
+  /** Whether it matches by `_id`, so that results with different ones are independent. */
+  readonly isById: boolean;
+  /** The filter for the stored document that a result matches; undefined if the result has no `_id` yet. */
+  filterOf(result: Doc): Doc | undefined;
+  /** The document to store in place of `stored`, or undefined to leave it unchanged. */
+  whenMatched(stored: Doc, result: Doc): Doc | undefined;
+  readonly whenNotMatched: 'insert' | 'discard' | 'fail';
 }
 
 /** A collection or a view that a stage reads. */

@@ -5,7 +5,6 @@ import {
   fail,
   isDoc,
   isNullish,
-  keyOf,
   MongoError,
   show,
   unsupported,
@@ -28,9 +27,7 @@ import { Spool } from './spool.ts';
 import {
   batched,
   blocking,
-  gather,
-  MemoryMeter,
-  readMatching,
+  type MergeRules,
   type StageBuilder,
   type StageBuilders,
   targetOf,
@@ -66,7 +63,6 @@ function resolutionOf({ whenMatched = 'merge', let: declared }: Named, context: 
   );
 }
 
-/** The filter for the stored document that a result matches; undefined if the result has no `_id` yet. */
 function mergeFilter(result: Doc, paths: string[][]): Doc | undefined {
   const filter = doc();
   for (const parts of paths) {
@@ -77,26 +73,6 @@ function mergeFilter(result: Doc, paths: string[][]): Doc | undefined {
     filter.set(path, doc({ $eq: value }));
   }
   return filter;
-}
-
-/**
- * Splits the results into runs that may be written concurrently. Writes are known to be independent only if
- * they match on distinct `_id`s.
- */
-function* independentRuns(results: Doc[], paths: string[][], { collation }: Context): Generator<Doc[]> {
-  const isById = paths.some((parts) => parts.join('.') === '_id');
-  const keys = new Set<string>();
-  let from = 0;
-  for (const [at, result] of results.entries()) {
-    const key = result.has('_id') ? keyOf(result.get('_id'), collation) : undefined;
-    if (at > 0 && (!isById || (key !== undefined && keys.has(key)))) {
-      yield results.slice(from, at);
-      from = at;
-      keys.clear();
-    }
-    if (key !== undefined) keys.add(key);
-  }
-  yield results.slice(from);
 }
 
 function keepingId(stored: Doc, resolved: Doc | undefined): Doc | undefined {
@@ -119,7 +95,7 @@ const merge: StageBuilder = (spec, context, { name }) => {
   if (!['insert', 'discard', 'fail'].includes(whenNotMatched as string))
     fail('BadValue', `${show(whenNotMatched)} is not a valid value of 'whenNotMatched'`);
   const resolve = resolutionOf(options, context);
-  if (!context.update) throw unsupported('$merge in this command');
+  if (!context.merge) throw unsupported('$merge in this command');
   if (
     context.canMergeOn?.(
       target,
@@ -127,36 +103,12 @@ const merge: StageBuilder = (spec, context, { name }) => {
     ) === false
   )
     fail(51183, 'Cannot find index to verify that join fields will be unique');
-  const matchesOf = async (filter: Doc | undefined): Promise<Doc[]> =>
-    filter ? gather(readMatching(target, filter, context), new MemoryMeter(name)) : [];
-  const write = async (result: Doc, [stored, second]: Doc[]): Promise<void> => {
-    if (second) fail(51183, "The 'on' fields of $merge match more than one document");
-    if (!stored && whenNotMatched === 'fail')
-      fail(13113, '$merge could not find a matching document in the target collection');
-    // Another client may have deleted or inserted the document since the search.
-    const searchAgain = (): Promise<Doc[]> => matchesOf(mergeFilter(result, paths));
-    if (stored) {
-      const isThere = await context.update?.(target, stored, (old) =>
-        keepingId(old, resolve(old, result, paths)),
-      );
-      if (!isThere) await write(result, await searchAgain());
-    } else if (whenNotMatched === 'insert')
-      await context.insert?.(target, result).catch(async (error: unknown) => {
-        const found =
-          error instanceof MongoError && error.codeName === 'DuplicateKey' ? await searchAgain() : [];
-        if (found.length === 0) throw error;
-        await write(result, found);
-      });
-  };
-  /** Reads first, so that the writes start in the order of the results and share a commit. */
-  const writeTogether = async (results: Doc[]): Promise<void> => {
-    const found = await Promise.all(results.map(async (result) => matchesOf(mergeFilter(result, paths))));
-    for (const outcome of await Promise.allSettled(
-      results.map((result, at) => write(result, found[at] ?? [])),
-    ))
-      if (outcome.status === 'rejected') throw outcome.reason;
-    context.noteProgress?.();
-    await context.pause();
+  const rules: MergeRules = {
+    context,
+    isById: paths.some((parts) => parts.join('.') === '_id'),
+    filterOf: (result) => mergeFilter(result, paths),
+    whenMatched: (stored, result) => keepingId(stored, resolve(stored, result, paths)),
+    whenNotMatched: whenNotMatched as MergeRules['whenNotMatched'],
   };
   return blocking(context, async (input) => {
     // The input is read first, so that a pipeline never reads its own writes.
@@ -166,8 +118,10 @@ const merge: StageBuilder = (spec, context, { name }) => {
     }
     try {
       for await (const batch of input) for (const result of batch) await spool.add([[], result]);
-      for await (const batch of batched(results(), context))
-        for (const run of independentRuns(batch, paths, context)) await writeTogether(run);
+      for await (const batch of batched(results(), context)) {
+        await context.merge?.(target, batch, rules);
+        context.noteProgress?.();
+      }
     } finally {
       await spool.close();
     }

@@ -83,6 +83,8 @@ export class Query {
   guard: Guard | undefined;
   /** Set if the caller can go on at another node from any document of the query. */
   bookmark: Bookmark | undefined;
+  /** Set if the caller reads only these fields, in place of `options.fields`. They include the filter's. */
+  neededFields: TopFields;
   #isStreamed = false;
 
   constructor(operation: Operation, collection: Collection | undefined, options: QueryOptions) {
@@ -132,16 +134,14 @@ export class Query {
     return this.streamed(this.#match(this.#rows(PAGE_ITEMS_MAX, place.request)));
   }
 
-  /** The keys of the matching documents. */
-  async *keys(): AsyncIterable<DocumentKey[]> {
+  /** The keys of the matching documents, with their stored rows. */
+  async *found(): AsyncIterable<{ readonly key: DocumentKey; readonly row: Buffer }[]> {
     const { collection } = this;
     if (collection === undefined) return;
     const paths = collection.shardKey === undefined ? ['_id'] : ['_id', collection.shardKey];
     const isWhole = this.options.filter.size === 0 && this.options.hint === undefined;
     const scan = isWhole ? undefined : await openIndexScan(this, {});
-    const pages = scan === undefined ? this.#rows(FIRST_PAGE_ITEMS, {}) : this.#sliced(scan.pages);
-    for await (const batch of this.#match(pages, paths))
-      yield batch.map((document) => collection.keyOf(document));
+    yield* this.partial(paths, scan?.pages, (document, row) => ({ key: collection.keyOf(document), row }));
   }
 
   /** The top-level fields that `matcher` reads. */
@@ -435,11 +435,10 @@ export class Query {
     if (plan?.confinesTo) return new RowMatcher(matcher, undefined, undefined);
     // A document that is read by its key nearly always matches.
     const tested = plan?.key ? undefined : filterFields(options.filter, []);
-    let kept: Paths = tested && paths ? new Set(paths) : options.fields;
-    // A search by distance tells documents apart by their keys.
-    if (matcher.near && kept) kept = new Set([...kept, '_id', this.collection?.shardKey ?? '_id']);
-    // A transaction notes the key of each document that it reads.
-    if (operation.transaction && !options.isOnlySent) kept = undefined;
+    let kept: Paths = tested && paths ? new Set(paths) : (this.neededFields ?? options.fields);
+    // A search by distance tells documents apart by their keys, and a transaction notes each that it reads.
+    if (kept && (matcher.near || (operation.transaction && !options.isOnlySent)))
+      kept = new Set([...kept, '_id', this.collection?.shardKey ?? '_id']);
     // While a hinted index is being built, its fields order the documents.
     if (options.isOnlySent && plan?.hinted) kept = undefined;
     // Within exact bounds nearly every row matches, so one decoding serves the filter and the caller.

@@ -44,7 +44,6 @@ import {
 } from './transaction-errors.ts';
 import { Turns } from './turns.ts';
 
-const NOT_READ = { rows: [], charge: 0 };
 const BYTES_MAX = 128 << 20;
 /** A transaction from another region ends if that region has not renewed it for this long. */
 const SILENCE_MS = 5_000;
@@ -167,22 +166,20 @@ export class Transaction implements OpenTransaction {
     operation: Operation,
     place: DocumentPlace,
     modification: Modification,
-    isNew = false,
+    known?: Buffer | 'new',
   ): Promise<void> {
     const { collection, key } = place;
     const catchingUp = this.#catchUp(collection);
     if (catchingUp !== undefined) await catchingUp;
-    const { rows, charge } = isNew
-      ? NOT_READ
-      : await this.#snapshot.readMany({ path: collection.path, keys: [key] });
-    operation.charge += charge;
-    const modifying = modification(rows[0]);
+    const isNew = known === 'new';
+    const row = isNew ? undefined : (known ?? (await this.#read(operation, place)));
+    const modifying = modification(row);
     const modified = isSteps(modifying) ? operation.budget.finish(modifying) : modifying;
     const [change, document] = modified instanceof Promise ? await modified : modified;
     this.noteRead(place);
     // Only a commit after a move compares fingerprints, so an account with one shard computes none. If that
     // account gains a shard meanwhile and the documents move, the commit fails as a conflict.
-    const found = this.#tracksReads ? fingerprintOf(rows[0]) : undefined;
+    const found = this.#tracksReads ? fingerprintOf(row) : undefined;
     if (change.kind === 'keep') {
       if (change.program === undefined) return;
       this.reserve(
@@ -205,6 +202,12 @@ export class Transaction implements OpenTransaction {
     } catch (error) {
       throw asDuplicateKey(error, operation.services.catalog.find(collection.path) ?? collection, document);
     }
+  }
+
+  async #read(operation: Operation, { collection, key }: DocumentPlace): Promise<Buffer | undefined> {
+    const { rows, charge } = await this.#snapshot.readMany({ path: collection.path, keys: [key] });
+    operation.charge += charge;
+    return rows[0];
   }
 
   /** Change streams take the session and the order of the writes from the commit's retry record. */

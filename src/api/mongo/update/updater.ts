@@ -31,6 +31,7 @@ import { isReportedAsUpdate } from './description.ts';
 import { Draft } from './draft.ts';
 import { editSteps } from './edits.ts';
 import { checkTopLevelName, compileOperators } from './operator-update.ts';
+import { PartialDocument } from './partial-document.ts';
 import { programOf, unaddressedProgramOf } from './program.ts';
 import { reshapeProgramOf } from './reshape-program.ts';
 import { type ArrayFilters, compileArrayFilters, inPathOrder } from './update-paths.ts';
@@ -41,6 +42,8 @@ const IDLE_BYTES_MAX = 2 << 20;
 /** A compiled update. Its methods change nothing that they are given. */
 export interface Updater {
   readonly kind: 'operators' | 'replacement' | 'pipeline';
+  /** The dotted paths that `apply` needs of a `PartialDocument`. Undefined if it needs the whole document. */
+  readonly paths?: readonly string[] | undefined;
   apply(original: Doc): Updated;
   /** The document to insert when nothing matches the filter. */
   upsert(filter: Doc, newId: () => Value): Doc;
@@ -150,7 +153,10 @@ function* compared(
   isPipeline: boolean,
 ): Steps<Pick<Updated, 'doc' | 'isModified' | 'isUpdate'>> {
   const result = checked(original, unchecked, original);
-  const isModified = !(yield* identicalSteps(original, result));
+  const isModified =
+    original instanceof PartialDocument
+      ? original.differsFrom(result)
+      : !(yield* identicalSteps(original, result));
   return {
     doc: result,
     isModified,
@@ -220,6 +226,7 @@ export function compileUpdate(update: Doc | Value[], context: Context, options: 
     );
     return {
       ...replacing,
+      paths: isHeavy(update) ? undefined : [],
       apply(original) {
         for (const name of update.keys()) checkTopLevelName(name);
         return replacing.apply(original);
@@ -227,6 +234,17 @@ export function compileUpdate(update: Doc | Value[], context: Context, options: 
     };
   }
   return operatorUpdater(update, context, filters, options);
+}
+
+/** The paths that valid operators read or change. */
+function pathsOf(update: Doc): string[] {
+  const paths: string[] = [];
+  for (const [operator, fields] of update)
+    for (const [path, operand] of fields as Doc) {
+      paths.push(path);
+      if (operator === '$rename') paths.push(operand as string);
+    }
+  return paths;
 }
 
 function operatorUpdater(
@@ -246,6 +264,7 @@ function operatorUpdater(
   const source = { update, arrayFilters, context: own, fixedPaths: () => (query ? fixedPathsOf(query) : []) };
   return {
     kind: 'operators',
+    paths: pathsOf(update),
     apply(original) {
       stamp = undefined;
       const { result, touches, reported, position, isLong } = run(original, false);

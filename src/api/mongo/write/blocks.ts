@@ -1,6 +1,6 @@
 /**
- * Commits neighbouring statements of a batch together, as a *write block*, if each names its document
- * (decision 132). They share one request to the engine and one log entry.
+ * Commits neighbouring statements of a batch together, as a *write block*, if the document of each
+ * is known (decision 132). They share one request to the engine and one log entry.
  *
  * A block runs in one turn of the event loop, here and in every other region, so it is small. The next block
  * starts once the shard has applied this one, and many share a disk sync. A block whose transaction cannot
@@ -34,6 +34,9 @@ const BYTES_MAX = { shared: 96 << 10, own: 1 << 20 };
 /** Each log entry of a commit names all of its other ranges. */
 const RANGES_MAX = 64;
 
+/** The id in the key of a statement that has no document. Its block still looks for its retry record. */
+export const NO_DOCUMENT = '';
+
 /** What a statement does to its document. */
 export interface Effect<Result> {
   readonly change: Change;
@@ -53,18 +56,13 @@ export interface PointWrite<Result> {
    */
   decide(body: Buffer | undefined): Effect<Result> | undefined;
   /** If it has this, a failure says nothing about the statement, which runs alone. */
-  readonly onMiss?: () => void;
+  readonly onMiss?: (() => void) | undefined;
+  /** The attempt claim under which the statement has found no earlier attempt; see retry.ts. */
+  readonly claim?: number | undefined;
 }
 
-/** How the statements of one command join blocks. */
-export interface BlockRules<Result> {
-  /** Other requests wait for a block, so it must be small. */
-  readonly statementsMax: Readonly<Record<Sync, number>>;
-  /** A cheap test of whether `prepare` is likely to succeed. */
-  isCandidate(statement: Doc, collection: Collection): boolean;
-  /** Undefined if the statement has to run alone after all. It may also throw the statement's error. */
-  prepare(statement: Doc, collection: Collection): PointWrite<Result> | undefined;
-}
+/** Other requests wait for a block, so it must be small. */
+export type StatementsMax = Readonly<Record<Sync, number>>;
 
 export type Outcome<Result> = { readonly result: Result } | { readonly error: unknown };
 
@@ -72,7 +70,9 @@ export type Outcome<Result> = { readonly result: Result } | { readonly error: un
 export interface Window<Result> {
   readonly operation: Operation;
   readonly collection: Collection;
-  readonly rules: BlockRules<Result>;
+  readonly statementsMax: StatementsMax;
+  /** Set if each write needs a retry record. */
+  readonly retry: Operation['retry'];
   readonly isOrdered: boolean;
   /** Gets the outcomes by position. A statement that is left without one has had no effect. */
   readonly outcomes: Map<number, Outcome<Result>>;
@@ -168,13 +168,13 @@ class Lane<Result> {
 
   /** A block writes each document once, so that change streams report every statement. */
   #blockAt(start: number): Placed<Result>[] {
-    const { operation, rules, isOrdered } = this.#window;
+    const { operation, statementsMax, isOrdered } = this.#window;
     if (!mayShareEntries(operation.services.engine.account)) return this.statements.slice(start, start + 1);
-    const block = this.statements.slice(start, start + rules.statementsMax[this.#sync]);
+    const block = this.statements.slice(start, start + statementsMax[this.#sync]);
     const [ids, ranges] = [new Set<string>(), new Set<number>()];
+    const isRepeated = (id: string) => id !== NO_DOCUMENT && ids.size === ids.add(id).size;
     const end = block.findIndex(
-      ({ write, range }, at) =>
-        ids.add(write.key.id).size === at || ranges.add(range).size > (isOrdered ? RANGES_MAX : 1),
+      ({ write, range }) => isRepeated(write.key.id) || ranges.add(range).size > (isOrdered ? RANGES_MAX : 1),
     );
     return end < 0 ? block : block.slice(0, end);
   }
@@ -220,7 +220,7 @@ class Lane<Result> {
     const { operation, collection } = this.#window;
     const { items } = operation.services.engine;
     const { position: statement, write } = block[0] as Placed<Result>;
-    const retry = operation.retry && { statement, ...operation.retry };
+    const retry = this.#window.retry && { statement, ...this.#window.retry };
     const first = operation.stamped(collection, collection.target(write.key, retry));
     let head: Retried | JointResult;
     if (collection.shardKey === undefined) {
@@ -231,7 +231,9 @@ class Lane<Result> {
     } else {
       const { keys, statements, indexes } = logicalPartitionsOf(block);
       const others = keys.slice(1).map((key) => collection.target(key));
-      const scope = { others, statements: retry && statements, shard: this.shard, ...first };
+      const claims = block.flatMap((one) => one.write.claim ?? []);
+      const claim = claims.length > 0 ? Math.min(...claims) : undefined;
+      const scope = { others, statements: retry && statements, claim, shard: this.shard, ...first };
       head = await throughOverload(operation, () =>
         items.transactMany(scope, (parts) => body(indexes.map((index) => parts[index] as ItemTransaction))),
       );
@@ -242,27 +244,37 @@ class Lane<Result> {
   }
 
   #writeAll(block: readonly Placed<Result>[], parts: readonly ItemTransaction[]): Progress<Result> {
-    const { rules, isOrdered } = this.#window;
+    const { statementsMax, isOrdered } = this.#window;
     const sync = parts[0]?.whenApplied === undefined ? 'own' : 'shared';
     this.#sync = sync;
     // After a change of leader, this block could outlive an earlier one.
     if (this.#hasFailed || (sync === 'own' && this.#runningRequests > 1)) return NO_PROGRESS;
+    const bodyAt = (at: number): Buffer | undefined => {
+      const { id } = (block[at] as Placed<Result>).write.key;
+      return id === NO_DOCUMENT ? undefined : (parts[at] as ItemTransaction).get(id)?.body;
+    };
     const outcomes: Outcome<Result>[] = [];
+    const declineFrom = (start: number): Progress<Result> => {
+      // A draft first assumes that no item exists. It reads on, so that one correction brings all of them.
+      if (sync === 'own' && bodyAt(start) === undefined)
+        for (let at = start + 1; at < block.length; at++) bodyAt(at);
+      return { outcomes, isLast: true };
+    };
     let bytes = 0;
     for (const [at, statement] of block.entries()) {
-      if (at === rules.statementsMax[sync] || bytes > BYTES_MAX[sync]) break;
-      const items = parts[at] as ItemTransaction;
-      const body = items.get(statement.write.key.id)?.body;
+      if (at === statementsMax[sync] || bytes > BYTES_MAX[sync]) break;
+      const { write } = statement;
+      const body = bodyAt(at);
       let effect: Effect<Result> | undefined;
       try {
-        effect = statement.write.decide(body);
-        if (effect === undefined) return { outcomes, isLast: true };
-        items.write(statement.write.key.id, this.#recorded(statement, effect));
+        effect = write.decide(body);
+        if (effect === undefined) return declineFrom(at);
+        if (write.key.id !== NO_DOCUMENT)
+          (parts[at] as ItemTransaction).write(write.key.id, this.#recorded(statement, effect));
         outcomes.push(effect);
       } catch (error) {
-        statement.write.onMiss?.();
-        if (statement.write.onMiss !== undefined || isHiddenIdViolation(error))
-          return { outcomes, isLast: true };
+        write.onMiss?.();
+        if (write.onMiss !== undefined || isHiddenIdViolation(error)) return { outcomes, isLast: true };
         outcomes.push({ error: this.#errorOf(error, effect?.document) });
         if (isOrdered) return { outcomes, isLast: true };
       }
@@ -272,7 +284,7 @@ class Lane<Result> {
   }
 
   #recorded({ position, write }: Placed<Result>, { change, recorded }: Effect<Result>): Change {
-    if (this.#window.operation.retry === undefined || !isLogged(change)) return change;
+    if (this.#window.retry === undefined || !isLogged(change)) return change;
     const result = encodeResult(recorded, write.key.partitionKey, change.kind === 'keep');
     return { statement: position, result, ...change };
   }

@@ -32,13 +32,14 @@ import { isEngineError } from '../error-reply.ts';
 import { deferrable } from '../expression/index.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Modified, Operation } from '../operation.ts';
-import type { RowDecoder } from '../query/row-matcher.ts';
+import { PartialDocument } from '../update/index.ts';
 import { checkDocumentSize } from './document-size.ts';
 import { asDuplicateKey, duplicateKey } from './duplicate-key.ts';
 import { storedEdits } from './merge-edits.ts';
 import { throughOverload } from './overload.ts';
 import { isLogged, type RetryableStatement, recordAttempt } from './retry.ts';
 import { checkSearchKeys } from './search-indexes.ts';
+import type { WriteDecoder } from './update-decoder.ts';
 import { warnOfInvalid } from './validation-warnings.ts';
 
 export interface NewVersion {
@@ -147,7 +148,18 @@ function checkParallelArrays(collection: Collection, document: Doc): void {
   }
 }
 
-/** Validates a document and encodes it as an item. */
+/** Encodes a document, or a version of `before`, and checks its size. */
+function itemOf(operation: Operation, given: Doc, before: Doc | undefined): Buffer {
+  const spliced = before instanceof PartialDocument ? before.itemOf(given) : undefined;
+  if (spliced !== undefined) return spliced;
+  const document = before instanceof PartialDocument ? before.whole(given) : given;
+  const isLarge = !(document instanceof ReceivedDocument) && isHeavy(document);
+  const body = isLarge ? deferrable('encoding', toItemSteps(document)) : toItemBytes(document);
+  checkDocumentSize(operation, document, body.length, before === undefined);
+  return body;
+}
+
+/** Validates a document and encodes it as an item. A new check must name its fields in update-decoder.ts. */
 export function putOf(
   operation: Operation,
   collection: Collection,
@@ -166,9 +178,7 @@ export function putOf(
     );
   const expires = collection.record.definition.defaultTtl !== undefined;
   const ttl = expires ? ownTtl({ ttl: jsonOf(document.get('ttl') ?? null) }) : undefined;
-  const isLarge = !(document instanceof ReceivedDocument) && isHeavy(document);
-  const body = isLarge ? deferrable('encoding', toItemSteps(document)) : toItemBytes(document);
-  checkDocumentSize(operation, document, body.length, before === undefined);
+  const body = itemOf(operation, document, before);
   const hasEdits = edits !== undefined && body.length <= EDITED_BYTES_MAX;
   return {
     kind: 'put',
@@ -209,7 +219,7 @@ export function changeOf(
 function decisionSteps(
   { evaluator }: Operation,
   body: Buffer | undefined,
-  decoder: RowDecoder | undefined,
+  decoder: WriteDecoder | undefined,
   decide: (current: Doc | undefined) => Change,
 ): Steps<Change> {
   if (body === undefined) return evaluator.steps(decide, undefined);
@@ -229,11 +239,13 @@ function decisionSteps(
 /** Options of `modifyDocument`. */
 export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
-  /** Decodes only some fields. Use it only if `decide` reads no others and returns no new version. */
-  readonly decoder?: RowDecoder | undefined;
+  /** Decodes only the fields that `decide` needs. */
+  readonly decoder?: WriteDecoder | undefined;
   readonly guard?: Guard | undefined;
   /** The server has just generated the `_id`, after a search of its shard. A transaction skips the read. */
   readonly isNew?: boolean;
+  /** The stored document as the statement's scan has found it. A transaction need not read it again. */
+  readonly row?: Buffer | undefined;
   /** See `PartitionScope.findsHidden`. A transaction reads a snapshot, which has no hidden documents. */
   readonly findsHidden?: boolean | undefined;
 }
@@ -244,7 +256,7 @@ export async function modifyDocument(
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  { retry, decoder, guard, findsHidden, isNew }: ModifyOptions = {},
+  { retry, decoder, guard, findsHidden, isNew, row }: ModifyOptions = {},
 ): Promise<void> {
   const { transaction, services, budget } = operation;
   let written: Doc | undefined;
@@ -260,10 +272,10 @@ export async function modifyDocument(
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
   function* modification(item: Buffer | undefined): Steps<Modified> {
-    return [yield* decisionSteps(operation, item, undefined, changeFor), written];
+    return [yield* decisionSteps(operation, item, decoder, changeFor), written];
   }
   if (transaction !== undefined)
-    return transaction.modify(operation, { collection, key }, modification, isNew);
+    return transaction.modify(operation, { collection, key }, modification, isNew ? 'new' : row);
   try {
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target =

@@ -11,7 +11,8 @@ import type { Collection } from '../catalog/collection.ts';
 import { resumably } from '../expression/index.ts';
 import type { Operation } from '../operation.ts';
 import { anchorsOf } from '../session/placement.ts';
-import type { BlockRules, PointWrite } from './blocks.ts';
+import type { BlockRules } from './batch.ts';
+import type { PointWrite } from './blocks.ts';
 import { asInserted, type Insertion, insertDocument, putOf } from './documents.ts';
 import { duplicateKey } from './duplicate-key.ts';
 import { decodePositions } from './inserted-positions.ts';
@@ -68,6 +69,7 @@ export async function insert(operation: Operation): Promise<Doc> {
       statementsMax: BLOCK_DOCUMENTS,
       isCandidate: (given, present) => present.record.rid === collection.record.rid && !isSearched(given),
       prepare: (given, present) => pointInsertOf(operation, present, given),
+      locate: (writes) => writes,
     };
     await batch.run(insertOne, () => ({ kind: 'insert' }), rules);
   }

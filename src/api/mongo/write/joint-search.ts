@@ -1,5 +1,5 @@
 /**
- * Lets the upserts of a batch share one search. A bulk load finds no document for any of them, and
+ * Lets the upserts of a transaction share one search. A bulk load finds no document for any of them, and
  * a search for each would cost half as much as its insert.
  */
 import { DatabaseError } from '../../../errors/index.ts';
@@ -11,41 +11,9 @@ import { independenceOf, isEquality } from './independence.ts';
 const QUERIES_MIN = 8;
 const AHEAD_MAX = 512;
 
-interface Group {
-  readonly queries: Query[];
-  readonly isEmpty: Promise<boolean>;
-}
-
-/** For concurrent statements. */
-export class JointSearch {
-  /** The queries of the current turn of the event loop, by their fields. */
-  readonly #groups = new Map<string, Group>();
-
+export interface JointSearch {
   /** True if no document matches the query. False if one may. */
-  async findsNothing(query: Query): Promise<boolean> {
-    if (!mayJoin(query)) return false;
-    const fields = keyOf([...query.options.filter.keys()]);
-    const group = this.#groups.get(fields) ?? this.#open(fields);
-    group.queries.push(query);
-    return group.isEmpty;
-  }
-
-  #open(fields: string): Group {
-    const queries: Query[] = [];
-    const isEmpty = Promise.resolve().then(() => {
-      this.#groups.delete(fields);
-      return (
-        queries.length >= QUERIES_MIN &&
-        matchNothing(
-          queries[0] as Query,
-          queries.map(({ options }) => options.filter),
-        )
-      );
-    });
-    const group = { queries, isEmpty };
-    this.#groups.set(fields, group);
-    return group;
-  }
+  findsNothing(query: Query): Promise<boolean>;
 }
 
 /**
@@ -62,7 +30,7 @@ export class SearchAhead {
     this.#statements = statements;
   }
 
-  at(position: number): Pick<JointSearch, 'findsNothing'> {
+  at(position: number): JointSearch {
     return { findsNothing: (query) => this.#findsNothing(query, position) };
   }
 

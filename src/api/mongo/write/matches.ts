@@ -2,29 +2,37 @@
 
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
-import type { DocumentKey } from '../catalog/collection.ts';
+import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import { filterFields } from '../query/covered-fields.ts';
 import { sliced } from '../query/light-batches.ts';
 import { ordered } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
-import { decoderOf } from '../query/row-matcher.ts';
+import { topFieldsOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
+import { Batch, type BlockRules, settleAll } from './batch.ts';
+import type { PointWrite, StatementsMax } from './blocks.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import type { InsertTurn } from './independence.ts';
 import type { JointSearch } from './joint-search.ts';
-import { searchedIndexOf, upsertOperators } from './merge-edits.ts';
+import { upsertOperators } from './merge-edits.ts';
+import { type Counts, decisionOf, pointWriteOf } from './point-writes.ts';
 import type { RetryableStatement } from './retry.ts';
-import { settleAll, WRITES_AT_ONCE } from './write-batch.ts';
+import { writeDecoderOf } from './update-decoder.ts';
+
+const BLOCK_DOCUMENTS: StatementsMax = { shared: 64, own: 64 };
+/** A statement on many documents collects this many matches before it writes them. */
+const MATCHES_AT_ONCE = 1_024;
 
 export interface Selection {
   readonly isMulti: boolean;
   readonly sort?: Doc | undefined;
   /** Only for a statement on one document. Its retry throws `AlreadyExecuted`. */
   readonly retry?: RetryableStatement | undefined;
-  /** The caller or its retry reads the deleted document. Otherwise it may have only the filter's fields. */
-  readonly readsDeleted?: boolean;
+  /** The dotted paths that the caller or its retry reads of `WriteOutcome`'s documents. By default, none. */
+  readonly returned?: readonly string[] | 'all';
   /** For an upsert that runs beside others of its batch. */
   readonly turn?: InsertTurn | undefined;
-  readonly search?: Pick<JointSearch, 'findsNothing'> | undefined;
+  readonly search?: JointSearch | undefined;
   /** The document that an upsert could not insert. It is tried last, even if a unique index hides it. */
   readonly duplicate?: DocumentKey | undefined;
 }
@@ -32,7 +40,10 @@ export interface Selection {
 export interface WriteOutcome {
   matched: number;
   modified: number;
-  /** The last matched document, before and after the write. After an upsert, only `after` is set. */
+  /**
+   * The last matched document, before and after the write. After an upsert, only `after` is set.
+   * If `before` is a `PartialDocument`, `after` is a version of it.
+   */
   before?: Doc;
   after?: Doc | undefined;
 }
@@ -44,13 +55,13 @@ export interface WriteOutcome {
 export async function writeMatches(
   query: Query,
   updater: Updater | 'delete' | 'expire',
-  { isMulti, sort, retry, readsDeleted, duplicate }: Selection,
+  { isMulti, sort, retry, returned, duplicate }: Selection,
 ): Promise<WriteOutcome> {
   const { operation, collection, matcher, plan, guard } = query;
   const outcome: WriteOutcome = { matched: 0, modified: 0 };
   if (collection === undefined) return outcome;
-  const decoder = typeof updater === 'string' && !readsDeleted ? decoderOf(query.testedFields) : undefined;
-  const write = async (key: DocumentKey) => {
+  const decoder = returned === 'all' ? undefined : writeDecoderOf(query, updater, returned);
+  const write = async (key: DocumentKey, row?: Buffer) => {
     let before: Doc | undefined;
     let update: ReturnType<Updater['apply']> | undefined;
     const decide = (current: Doc | undefined): Decision => {
@@ -64,6 +75,7 @@ export async function writeMatches(
       retry,
       decoder,
       guard,
+      row,
       findsHidden: key === duplicate,
     });
     if (before === undefined) return false;
@@ -80,55 +92,87 @@ export async function writeMatches(
       retry.isById = namesOneId(query.options.filter);
       await retry.claimFirstAttempt(collection);
     }
-    await writeFirst(query, sort, async (document) => write(collection.keyOf(document)));
+    await writeFirst(query, sort, write);
     if (outcome.matched === 0) await retry?.requireFirstAttempt(collection);
+  } else if (operation.transaction !== undefined) {
+    for await (const found of query.found()) await settleAll(found.map(({ key, row }) => write(key, row)));
   } else {
-    await writeAll(query, write);
+    const statement = { collection, query, updater, isMulti, isUpsert: false };
+    await writeAll(query, (key) => pointWriteOf(statement, key, decoder), write, outcome);
   }
   if (outcome.matched === 0 && duplicate !== undefined) await write(duplicate);
   return outcome;
 }
 
-function namesOneId(filter: Doc): boolean {
+export function namesOneId(filter: Doc): boolean {
   const id = filter.get('_id');
   return id !== undefined && !(id instanceof Map) && !(id instanceof Regex);
 }
 
-export function decisionOf(
-  { operation, collection, options }: Query,
-  update: ReturnType<Updater['apply']>,
-): Decision {
-  const { edits, isUpdate } = update;
-  const { account } = operation.services.engine;
-  // A region may join before a transaction commits.
-  const mayMerge =
-    account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
-  const program = mayMerge ? update.program?.() : undefined;
-  const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
-  if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
-  const idle = program ?? (mayMerge ? update.idleProgram?.(collection?.shardKey) : undefined);
-  if (idle === 'rewrite') return { document: update.doc };
-  return idle === undefined ? 'keep' : { idle, searchedKey };
+/**
+ * Writes the matches in blocks, and adds those to `counts`. `writeAlone` counts the others, and resolves with
+ * whether the document still matched.
+ */
+async function writeAll(
+  query: Query,
+  inBlock: (key: DocumentKey) => PointWrite<Counts>,
+  writeAlone: (key: DocumentKey) => Promise<boolean>,
+  counts: WriteOutcome,
+): Promise<void> {
+  const { operation } = query;
+  const { path: namespace, record } = query.collection as Collection;
+  const steps = new RequestSteps(operation.services.runtime);
+  const rules: BlockRules<Counts | undefined, PointWrite<Counts>, DocumentKey> = {
+    statementsMax: BLOCK_DOCUMENTS,
+    isCandidate: (_, present) => present.record.rid === record.rid,
+    prepare: inBlock,
+    locate: (writes) => writes,
+    noteOutcome(outcome) {
+      const { matched = 0, modified = 0 } = ('result' in outcome && outcome.result) || {};
+      counts.matched += matched;
+      counts.modified += modified;
+      // After an error of the engine, the block may have taken effect.
+      if (matched > 0 || ('error' in outcome && !(outcome.error instanceof MongoError))) steps.noteEffect();
+    },
+  };
+  const execute = async (key: DocumentKey) =>
+    void (await steps.write(
+      () => writeAlone(key),
+      (hasMatched) => hasMatched,
+    ));
+  const keys: DocumentKey[] = [];
+  const flush = () =>
+    new Batch<Counts | undefined, DocumentKey>(operation, keys.splice(0), {
+      namespace,
+      isOrdered: false,
+    }).run(execute, () => ({ kind: 'point' }), rules);
+  try {
+    for await (const found of query.found()) {
+      for (const { key } of found) keys.push(key);
+      if (keys.length >= MATCHES_AT_ONCE) await flush();
+    }
+    await flush();
+  } catch (error) {
+    throw steps.errorFor(error);
+  }
 }
 
-/** `write` resolves with whether the document still matched. */
-async function writeAll(query: Query, write: (key: DocumentKey) => Promise<boolean>): Promise<void> {
-  const { transaction, services } = query.operation;
-  // A transaction's writes take effect only with its commit.
-  const steps = transaction === undefined ? new RequestSteps(services.runtime) : undefined;
-  const step = (key: DocumentKey) =>
-    steps?.write(
-      () => write(key),
-      (hasMatched) => hasMatched,
-    ) ?? write(key);
-  try {
-    for await (const keys of query.keys()) {
-      for (let at = 0; at < keys.length; at += WRITES_AT_ONCE)
-        await settleAll(keys.slice(at, at + WRITES_AT_ONCE).map(step));
-    }
-  } catch (error) {
-    throw steps?.errorFor(error) ?? error;
-  }
+/** The keys of the first matches in an existing collection. */
+export async function* firstKeys(
+  query: Query,
+  sort: Doc | undefined,
+  limit: number,
+): AsyncIterable<DocumentKey[]> {
+  const { filter, hint } = query.options;
+  const collection = query.collection as Collection;
+  // While a hinted index is being built, its fields order the documents.
+  const paths =
+    hint === undefined
+      ? filterFields(filter, ['_id', collection.shardKey ?? '_id', ...(sort?.keys() ?? [])])
+      : undefined;
+  query.neededFields = paths && topFieldsOf(paths);
+  for await (const batch of sliced(ordered(query, sort, limit), 0, limit))
+    yield batch.map((document) => collection.keyOf(document));
 }
 
 /**
@@ -138,11 +182,11 @@ async function writeAll(query: Query, write: (key: DocumentKey) => Promise<boole
 async function writeFirst(
   query: Query,
   sort: Doc | undefined,
-  write: (candidate: Doc) => Promise<boolean>,
+  write: (candidate: DocumentKey) => Promise<boolean>,
 ): Promise<void> {
   for (let limit = 1; ; limit *= 8) {
     let tried = 0;
-    for await (const batch of sliced(ordered(query, sort, limit), 0, limit)) {
+    for await (const batch of firstKeys(query, sort, limit)) {
       for (const candidate of batch) if (await write(candidate)) return;
       tried += batch.length;
     }

@@ -1,24 +1,16 @@
-/**
- * Updates, upserts and deletes as statements of a block (blocks.ts).
- *
- * Most name their document by its `_id`. An upsert by other fields joins as a *guess* that it has no match,
- * if a unique index *guards* those fields: with a match, its insert fails, and the statement runs alone.
- */
+/** Updates, upserts and deletes as statements of a block (blocks.ts), once their documents are known. */
 
 import { LARGE_TEXT_BYTES } from '../../../base/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
-import { type Doc, doc, fromItemText, isNullish, keyOf, type MaybeValue } from '../bson/index.ts';
-import type { Collection, DocumentKey } from '../catalog/collection.ts';
-import type { Index } from '../catalog/index-definition.ts';
+import { type Doc, doc, fromItemText, type MaybeValue } from '../bson/index.ts';
+import { type Collection, type DocumentKey, UNSHARDED } from '../catalog/collection.ts';
 import type { Query } from '../query/query.ts';
-import { decoderOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
-import type { Effect, PointWrite } from './blocks.ts';
-import { changeOf, putOf, withId } from './documents.ts';
+import { type Effect, NO_DOCUMENT, type PointWrite, type StatementsMax } from './blocks.ts';
+import { changeOf, type Decision, putOf, withId } from './documents.ts';
 import { duplicateKey } from './duplicate-key.ts';
-import { isEquality, namesId } from './independence.ts';
-import { decisionOf } from './matches.ts';
-import { upsertOperators } from './merge-edits.ts';
+import { searchedIndexOf, upsertOperators } from './merge-edits.ts';
+import { writeDecoderOf } from './update-decoder.ts';
 
 /** The result of a statement of `update` or `delete`. */
 export interface Counts {
@@ -27,6 +19,18 @@ export interface Counts {
   readonly upsertedId?: MaybeValue;
 }
 
+/** An update or delete, compiled. */
+export interface WriteStatement {
+  readonly collection: Collection;
+  readonly query: Query;
+  readonly updater: Updater | 'delete' | 'expire';
+  readonly isUpsert: boolean;
+  /** It concerns all of its matches, and so joins a block only if it has at most one. */
+  readonly isMulti: boolean;
+}
+
+export const BLOCK_STATEMENTS: StatementsMax = { shared: 8, own: 32 };
+
 const UNMATCHED: Effect<Counts> = { change: { kind: 'keep' }, result: { matched: 0, modified: 0 } };
 
 /** For the retry record of an update. */
@@ -34,34 +38,45 @@ export function describeUpsert(before: Doc | undefined, after: Doc | undefined):
   return before === undefined ? doc({ upserted: after?.get('_id') }) : undefined;
 }
 
-/** Whether the filter of a statement probably names one document. */
-export function namesDocument(statement: Doc, { shardKey }: Collection): boolean {
-  const filter = statement.get('q') as Doc;
-  return namesId(filter) && (shardKey === undefined || filter.has(shardKey));
+export function decisionOf(
+  { operation, collection, options }: Query,
+  update: ReturnType<Updater['apply']>,
+): Decision {
+  const { edits, isUpdate } = update;
+  const { account } = operation.services.engine;
+  // A region may join before a transaction commits.
+  const mayMerge =
+    account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
+  const program = mayMerge ? update.program?.() : undefined;
+  const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
+  if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
+  const idle = program ?? (mayMerge ? update.idleProgram?.(collection?.shardKey) : undefined);
+  if (idle === 'rewrite') return { document: update.doc };
+  return idle === undefined ? 'keep' : { idle, searchedKey };
 }
 
-/** Undefined unless the filter names one document. */
+/** The statement on the document that has `key`, whether that matches or not. */
 export function pointWriteOf(
-  query: Query,
-  updater: Updater | 'delete',
-  isUpsert = false,
-): PointWrite<Counts> | undefined {
-  const { operation, collection, matcher, plan } = query;
-  if (collection === undefined || plan?.key === undefined) return undefined;
-  const { key } = plan;
-  const decoder = updater === 'delete' ? decoderOf(query.testedFields) : undefined;
+  { collection, query, updater, isUpsert }: WriteStatement,
+  key: DocumentKey,
+  decoder = writeDecoderOf(query, updater),
+): PointWrite<Counts> {
+  const { operation, matcher } = query;
   const decide: PointWrite<Counts>['decide'] = (body) => {
     if (body !== undefined && body.length >= LARGE_TEXT_BYTES) return undefined;
     const current = body && (decoder?.decode(body) ?? fromItemText(body.toString()));
     if (current === undefined || !matcher.test(current)) {
-      if (!isUpsert || updater === 'delete') return UNMATCHED;
+      if (!isUpsert || typeof updater === 'string') return UNMATCHED;
       const document = upserted(query, updater);
       if (!hasKey(collection, document, key)) return undefined;
       if (current !== undefined) throw duplicateKey(collection, document);
       return insertionOf(query, collection, updater, document);
     }
-    if (updater === 'delete')
-      return { change: { kind: 'delete', guard: query.guard }, result: { matched: 1, modified: 1 } };
+    if (typeof updater === 'string')
+      return {
+        change: changeOf(operation, collection, updater, current, query.guard),
+        result: { matched: 1, modified: 1 },
+      };
     const update = updater.apply(current);
     if (collection.shardKey !== undefined && !hasKey(collection, update.doc, key)) return undefined;
     const change = changeOf(operation, collection, decisionOf(query, update), current, query.guard);
@@ -70,42 +85,27 @@ export function pointWriteOf(
   return { key, decide: (body) => operation.evaluator.ifQuick(decide, body) };
 }
 
-/** The unique index that may guard an upsert. */
-export function guardOf(statement: Doc, collection: Collection): Index | undefined {
-  const { shardKey, collation, cap, timeSeries, indexes } = collection;
-  if ((shardKey ?? collation ?? cap ?? timeSeries) !== undefined) return undefined;
-  if (!statement.get('upsert') || statement.has('collation') || statement.has('hint')) return undefined;
-  const filter = statement.get('q') as Doc;
-  // A sparse index may lack a match of null.
-  const guard = indexes.find(
-    ({ isUnique, partialFilter, fields }) =>
-      isUnique && !partialFilter && fields.every((field) => !isNullish(filter.get(field))),
-  );
-  return guard && isEquality(filter) ? guard : undefined;
-}
-
-/** An upsert as the insert that it is without a match; undefined unless `guard` would reveal one. */
-export function guessOf(
-  query: Query,
-  updater: Updater,
-  guard: Index,
+/**
+ * A statement for which a search has found nothing; undefined if it takes long. An upsert whose insert fails
+ * may have a match by now.
+ */
+export function unmatchedWriteOf(
+  statement: WriteStatement,
   onMiss: () => void,
 ): PointWrite<Counts> | undefined {
-  const { collection, options } = query;
+  const { collection, query, updater, isUpsert } = statement;
   const { evaluator } = query.operation;
+  const partitionKey = query.plan?.partitionKey;
+  if (!isUpsert || typeof updater === 'string')
+    return { key: { partitionKey: partitionKey ?? UNSHARDED, id: NO_DOCUMENT }, decide: () => UNMATCHED };
   const document = evaluator.ifQuick((own) => upserted(own, updater), query);
-  if (document === undefined) return undefined;
-  // A document has no field with the name of a dotted path.
-  const isFixed = (field: string): boolean => {
-    const [wanted, given] = [options.filter.get(field), document.get(field)];
-    return given !== undefined && (given === wanted || keyOf(given) === keyOf(wanted));
-  };
-  if (collection === undefined || !guard.fields.every(isFixed)) return undefined;
-  const decide: PointWrite<Counts>['decide'] = (body) => {
-    if (body !== undefined) throw duplicateKey(collection, document);
-    return insertionOf(query, collection, updater, document);
-  };
-  return { key: collection.keyOf(document), decide: (body) => evaluator.ifQuick(decide, body), onMiss };
+  const key = document && collection.keyOf(document);
+  if (document === undefined || key === undefined) return undefined;
+  // A retry would look for its record in the partition that the filter names.
+  if (partitionKey !== undefined && !samePartitionKey(key.partitionKey, partitionKey)) return undefined;
+  const decide: PointWrite<Counts>['decide'] = (body) =>
+    body === undefined ? insertionOf(query, collection, updater, document) : undefined;
+  return { key, decide: (body) => evaluator.ifQuick(decide, body), onMiss };
 }
 
 function upserted({ operation, options }: Query, updater: Updater): Doc {

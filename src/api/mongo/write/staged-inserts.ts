@@ -5,8 +5,9 @@
 import type { Doc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { OpenTransaction, Operation } from '../operation.ts';
+import { unlessInvalid } from './batch.ts';
 import { asInserted, type Insertion, putOf } from './documents.ts';
-import { unlessInvalid, type WriteBatch } from './write-batch.ts';
+import type { WriteBatch } from './write-batch.ts';
 
 const WINDOW = { documents: 64, bytes: 256 << 10 };
 
@@ -24,7 +25,7 @@ export async function stageInserts(
 ): Promise<void> {
   const { operation, transaction, collection, batch } = inserts;
   const stage = ({ key, change, document }: Insertion): Promise<void> =>
-    transaction.modify(operation, { collection, key }, () => [change, document], true);
+    transaction.modify(operation, { collection, key }, () => [change, document], 'new');
   for (let position = 0; position < batch.statements.length;) {
     if (position > 0) await operation.pause();
     const window = await beforeFirstStored(inserts, windowAt(inserts, position));

@@ -12,19 +12,13 @@ const index = (key, more = {}) =>
 test('unordered upserts of different documents run together, and load no other document', async () => {
   await index({ k: 1, score: -1 });
   await index({ k: 1, v: -1 }, { sparse: true });
-  const { items } = endpoint('A').engine;
-  const modify = items.modify.bind(items);
-  let [running, most] = [0, 0];
-  vi.spyOn(items, 'modify').mockImplementation((...all) => {
-    most = Math.max(most, ++running);
-    return modify(...all).finally(() => running--);
-  });
+  const modify = vi.spyOn(endpoint('A').engine.items, 'modify');
   const updates = Array.from({ length: 300 }, (_, n) =>
     upsert({ k: 'z', v: `${n}` }, { $inc: { score: n } }),
   );
   const first = await watchScans(endpoint('A'), () => bulk(updates));
   expect(first.result.upserted.map(({ index }) => index)).toEqual([...updates.keys()]);
-  expect([first.loaded, most > 100]).toEqual([0, true]);
+  expect([first.loaded, modify.mock.calls.length]).toEqual([0, 0]);
   expect(await watchScans(endpoint('A'), () => bulk(updates))).toMatchObject({
     result: { n: 300 },
     loaded: 300,
@@ -53,7 +47,7 @@ test('upserts share a search, which never hides the document of one of them', as
 const sets = (k, n) => Array.from({ length: 600 }, (_, v) => upsert({ k, v }, { $set: { n } }));
 
 test.each([true, false])(
-  'guarded upserts load in blocks until one has a match (ordered: %s)',
+  'upserts by a unique index load in blocks, without a search until one has a match (ordered: %s)',
   async (ordered) => {
     await index({ k: 1, v: -1 }, { unique: true, sparse: true });
     await run({ insert: 'c', documents: [{ k: ['b', 'x'], v: 590, old: true }] });
@@ -61,7 +55,8 @@ test.each([true, false])(
     const spies = ['scan', 'modify', 'transact'].map((name) => vi.spyOn(items, name).mockClear());
     const load = (updates) => run({ update: 'c', updates, ordered });
     const { upserted } = await load(sets('a', 1));
-    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([0, 0, 600 / 8]);
+    // Only the first window searches, and first asks for the traits of the index.
+    expect(spies.map(({ mock }) => mock.calls.length)).toEqual([2, 0, 600 / 8]);
     const stored = await find('c', { filter: { k: 'a' }, sort: { v: 1 } });
     expect(upserted).toEqual(stored.map(({ _id, v }) => ({ index: v, _id })));
     expect(await load(sets('b', 2))).toMatchObject({ n: 600, nModified: 1 });

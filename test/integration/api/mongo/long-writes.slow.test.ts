@@ -28,8 +28,8 @@ test('an ordered insert into a sharded collection outlasts the default timeout',
   expect(await count()).toBe(1_600);
 });
 
-/** With an operator in its filter, a statement joins no block, and commits alone. */
-const alone = (id: number) => ({ _id: { $eq: id } });
+/** Without an equality in its filter, a statement joins no block, and commits alone. */
+const alone = (id: number) => ({ _id: { $gte: id, $lte: id } });
 const deletes = (count: number) => ids(count).map((id) => ({ q: alone(id), limit: 1 }));
 
 test.each([

@@ -101,7 +101,9 @@ describe.each(['unsharded', 'sharded'])('in a collection that is %s', (kind) => 
 test('a bulk write that a planned failover interrupts is finished by its retry', async () => {
   const { client, run } = await open();
   await run(COMMANDS[0]);
-  const bulk = { ...update(...Array(400).fill({ q: { k: 0 }, u: INC })), lsid: { id: 1 }, txnNumber: 1 };
+  // Without an equality, each statement has a commit of its own.
+  const statement = { q: { k: { $gte: 0, $lte: 0 } }, u: INC };
+  const bulk = { ...update(...Array(400).fill(statement)), lsid: { id: 1 }, txnNumber: 1 };
   const attempt = client.run(bulk).catch((error) => error);
   await deployment.regions.run(20);
   const second = await EVENTS['a planned failover']();

@@ -7,10 +7,10 @@ const { regions, run, find } = await openMongoRegions({ regions: ['A'] });
 
 /** Counts the monitor's searches in a minute, if each takes `searchMs`. */
 async function searchesInAMinute(searchMs) {
-  const { keys } = Query.prototype;
-  const search = vi.spyOn(Query.prototype, 'keys').mockImplementation(async function* () {
+  const { found } = Query.prototype;
+  const search = vi.spyOn(Query.prototype, 'found').mockImplementation(async function* () {
     await sleep(this.operation.services.runtime, searchMs);
-    yield* keys.call(this);
+    yield* found.call(this);
   });
   await regions.run(60_000);
   const { length } = search.mock.calls;
