@@ -65,6 +65,40 @@ const LARGE_READS = {
   },
 };
 
+/** @param {number} count @param {(n: number) => object} make */
+const listOf = (count, make) => Array.from({ length: count }, (_, n) => make(n));
+const productOf = (n) => ({ sku: `sku ${n}`, stock: n });
+
+/** Small documents, of which a call writes `count`. @param {number} count */
+const smallWritesOver = (count) => ({
+  bulk: {
+    'keyed: ordered upserts by a unique index': ({ keyed }) =>
+      keyed.bulkWrite(
+        listOf(count, (at) => ({
+          updateOne: { filter: { sku: `sku ${at}` }, update: { $inc: { stock: 1 } }, upsert: true },
+        })),
+      ),
+    'keyed: $merge on that index': ({ keyed }, n) =>
+      piped(
+        keyed,
+        { $project: { _id: 0, sku: 1, round: { $literal: n } } },
+        { $merge: { into: 'keyed', on: 'sku' } },
+      ),
+    'empty: insertMany, then deleteMany({})': async ({ empty }) => {
+      await empty.insertMany(listOf(count, productOf));
+      await empty.deleteMany({});
+    },
+    'series: insertMany into a time series': ({ series }, n) =>
+      series.insertMany(
+        listOf(count, (at) => ({
+          time: new Date(1_700_000_000_000 + 100 * (n * count + at)),
+          sensor: at % 20,
+          value: at / 8,
+        })),
+      ),
+  },
+});
+
 /** @param {number} count */
 const writesOver = (count) => ({
   bulk: {
@@ -96,18 +130,25 @@ export async function measureDocuments(settings) {
   if (skipped) return skipped;
   const count = sized(500, 10);
   const writes = writesOver(count);
+  const smallCount = sized(2_000, 10);
+  const smallWrites = smallWritesOver(smallCount);
   const rowsOf = (kinds) => Object.values(kinds).flatMap(Object.entries);
-  const names = [READS, LARGE_READS, writes].flatMap(rowsOf).flatMap(([name]) => (wants(name) ? name : []));
+  const names = [READS, LARGE_READS, writes, smallWrites]
+    .flatMap(rowsOf)
+    .flatMap(([name]) => (wants(name) ? name : []));
   const documents = {
     nested: () => Array.from({ length: count }, (_, n) => imageOf(n, DETECTIONS)),
     vector: () => Array.from({ length: count }, (_, n) => embeddingOf(n)),
     large: () => [imageOf(0, sized(40_000))],
+    keyed: () => listOf(smallCount, productOf),
   };
   const targets = await startMongoTargets(async (db) => {
     const collections = {};
     for (const shape of new Set(names.map((name) => name.split(':')[0]))) {
-      collections[shape] = db.collection(shape);
-      await collections[shape].insertMany(documents[shape]());
+      const options = shape === 'series' ? { timeseries: { timeField: 'time', metaField: 'sensor' } } : {};
+      collections[shape] = await db.createCollection(shape, options);
+      if (shape === 'keyed') await collections.keyed.createIndex({ sku: 1 }, { unique: true });
+      if (shape in documents) await collections[shape].insertMany(documents[shape]());
     }
     return collections;
   });
@@ -119,6 +160,7 @@ export async function measureDocuments(settings) {
   await comparison.measure(targets, READS, { ...options, units: count });
   await comparison.measure(targets, LARGE_READS, options);
   await comparison.measure(targets, writes, { callers: 1, isWrite: true, units: count });
+  await comparison.measure(targets, smallWrites, { callers: 1, isWrite: true, units: smallCount });
   if (names.some((name) => name in writes.bulk))
     await checkEqual(targets, 'after the writes', READS.query['nested: read again']);
   return comparison.finish(targets, 'A figure is for one document of the collection.');

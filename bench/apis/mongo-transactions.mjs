@@ -40,17 +40,31 @@ async function measure({ client, pid }, { accounts, hasCounter }, count) {
   return { attempts: attempts / count, cpuUs };
 }
 
-/** The server's CPU in milliseconds for each of `runs` transactions, which upsert `count` new values of a unique field. */
-async function measureUpserts({ client, pid }, count, runs) {
-  const items = client.db('bench').collection('upserted');
+/** The server's CPU in milliseconds for each of `runs` transactions. */
+async function measureRuns({ client, pid }, runs, body) {
+  const pids = processTree(pid);
+  const before = cpuSeconds(pids);
+  for (let run = 0; run < runs; run++) await client.withSession((session) => session.withTransaction(body));
+  return (1000 * (cpuSeconds(pids) - before)) / runs;
+}
+
+/** Each transaction upserts `count` new values of a unique field. */
+async function measureUpserts(side, count, runs) {
+  const items = side.client.db('bench').collection('upserted');
   await items.createIndex({ k: 1 }, { unique: true });
   let k = await items.estimatedDocumentCount();
   const upsert = () => ({ updateOne: { filter: { k: k++ }, update: { $set: { n: 1 } }, upsert: true } });
-  const load = (session) => items.bulkWrite(Array.from({ length: count }, upsert), { session });
-  const pids = processTree(pid);
-  const before = cpuSeconds(pids);
-  for (let run = 0; run < runs; run++) await client.withSession((session) => session.withTransaction(load));
-  return (1000 * (cpuSeconds(pids) - before)) / runs;
+  return measureRuns(side, runs, (session) =>
+    items.bulkWrite(Array.from({ length: count }, upsert), { session }),
+  );
+}
+
+/** Each transaction changes all of `count` small documents. */
+async function measureUpdateMany(side, count, runs) {
+  const items = side.client.db('bench').collection('updated');
+  if ((await items.estimatedDocumentCount()) === 0)
+    await items.insertMany(Array.from({ length: count }, (_, n) => ({ n })));
+  return measureRuns(side, runs, (session) => items.updateMany({}, { $inc: { n: 1 } }, { session }));
 }
 
 /** @param {import('../parts.mjs').Settings} settings */
@@ -78,10 +92,16 @@ export async function measureTransactions({ sized }) {
     ['', 'attempts per commit', 'mongod', 'ratio', 'server CPU us per commit', 'mongod'],
     rows,
   );
-  const [upserts, loads] = [sized(2_000, 1), []];
-  for (const [name, runs] of Object.entries({ first: 1, 'next five': 5, 'next ten': 10 })) {
-    const figures = await Promise.all(sides.map((side) => measureUpserts(side, upserts, runs)));
-    loads.push([name, ...figures.map((ms) => number(ms, 0))]);
+  const [upserts, updates] = [sized(2_000, 1), sized(10_000, 1)];
+  for (const [title, measureOne, count] of [
+    [`${upserts} upserts`, measureUpserts, upserts],
+    [`an updateMany of ${updates}`, measureUpdateMany, updates],
+  ]) {
+    const lines = [];
+    for (const [name, runs] of Object.entries({ first: 1, 'next five': 5, 'next ten': 10 })) {
+      const figures = await Promise.all(sides.map((side) => measureOne(side, count, runs)));
+      lines.push([name, ...figures.map((ms) => number(ms, 0))]);
+    }
+    printTable(`Transactions of ${title}`, ['', 'server CPU ms', 'mongod'], lines);
   }
-  printTable(`Transactions of ${upserts} upserts`, ['', 'server CPU ms', 'mongod'], loads);
 }
