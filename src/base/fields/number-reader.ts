@@ -30,7 +30,7 @@ export function wordsOf(text: Buffer): DataView {
   return new DataView(text.buffer, text.byteOffset, text.length);
 }
 
-/** It reads the numbers of an array in runs, which saves a call for each, and the double that V8 allocates for its result. */
+/** It reads an array in runs: a call for each number would cost much, and V8 would allocate its result. */
 export class NumberReader {
   /** The numbers of the last run. */
   readonly values: Float64Array = new Float64Array(RUN_LENGTH_MAX);

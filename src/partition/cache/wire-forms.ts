@@ -28,8 +28,8 @@ export class WireForms {
   #readBytes = 0;
 
   /**
-   * A form is kept if its item is read twice within `windowBytes` of read text. So repeated scans of more than
-   * that, and reads that each precede a write, evict no document.
+   * A form is kept if its item is read twice within `windowBytes` of read text. So repeated scans of more
+   * than that, and reads that each precede a write, evict no document.
    */
   constructor(documents: DocumentCache, windowBytes: number) {
     this.#documents = documents;

@@ -1,4 +1,4 @@
-/** Writes the numbers and array indexes of BSON for the item transcoder. A writer of a value returns its type. */
+/** Writes BSON's numbers and array indexes for the item transcoder. A writer of a value returns its type. */
 import { type NumberReader, type ScratchBuffer, writeDigits } from '../../../base/index.ts';
 import { isInt32, TYPE_CODES } from './values.ts';
 
@@ -6,13 +6,21 @@ const ZERO = 0x30;
 /** A type, an index with its terminator, and a double. */
 const NUMBER_ELEMENT_BYTES = 1 + 11 + 8;
 
+/** The up to four digits of each index that has been written before, as one word. */
+const indexNames = new Int32Array(10_000);
+
 /** Appends the name of an array's element. The caller must have reserved the room, as for the values. */
 export function writeIndex(out: ScratchBuffer, index: number): void {
-  const { bytes, length } = out;
+  const { bytes, view, length } = out;
   let end = length + 1;
   for (let power = 10; power <= index; power *= 10) end++;
-  bytes[length] = ZERO;
-  writeDigits(bytes, end, index);
+  const known = index < indexNames.length ? (indexNames[index] as number) : 0;
+  if (known !== 0) view.setInt32(length, known, true);
+  else {
+    view.setInt32(length, ZERO, true);
+    writeDigits(bytes, end, index);
+    if (index < indexNames.length) indexNames[index] = view.getInt32(length, true);
+  }
   bytes[end] = 0;
   out.length = end + 1;
 }

@@ -46,7 +46,7 @@ export function isKept(
   return field?.below === undefined ? (field !== undefined) === isInclusion : isNested || !isInclusion;
 }
 
-/** Finds where a slice begins in the text of an array, and where the array ends, in one pass that can pause. */
+/** Finds where a slice begins in an array's text, and where the array ends, in one pass that can pause. */
 export class ArrayCut {
   readonly slice: ArraySlice;
   /** The bracket or comma before the next element, and at last the closing bracket. */

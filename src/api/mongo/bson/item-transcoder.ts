@@ -308,7 +308,7 @@ class Transcoder {
     return true;
   }
 
-  /** Finds the slice of the array at `start`. The result is not done after a pause, or for an unusual array. */
+  /** Finds the slice of the array at `start`. It is not done after a pause, or if the array is unusual. */
   #cutAt(start: number, slice: ArraySlice): ArrayCut {
     const known = this.#cuts?.get(start);
     const isResumed = known?.isDone === false;

@@ -1,7 +1,7 @@
 /**
  * Answers `{ $bsonSize: '$$ROOT' }` from the transcoder, so that a pipeline which reads no more of the whole
- * document need not decode it. The pipeline then finds the size in an added field, which it drops with all the
- * others that it does not name.
+ * document need not decode it. The pipeline then finds the size in an added field, which it drops with all
+ * the others that it does not name.
  */
 import { type Binary, type Doc, doc, firstName, isDoc, type Value } from '../bson/index.ts';
 import type { Operation } from '../operation.ts';

@@ -42,7 +42,7 @@ export type Members = readonly Member[];
  */
 const isPlainName = (part: string): boolean => !isIndex(part) && part[0] !== '$' && part !== '__proto__';
 
-/** The members that hold these dotted paths. None for very many paths: each name would be compared with all. */
+/** The members that hold these dotted paths. None for very many: each name would be compared with all. */
 export function membersOf(paths: ReadonlySet<string>): Members {
   const root: Member[] = [];
   for (const path of paths.size > PATHS_MAX ? [] : paths) {
@@ -101,7 +101,7 @@ class PartialParser {
     return elements;
   }
 
-  /** Undefined for an object that must be parsed whole: it has an escape in a name, or may stand for a type. */
+  /** Undefined for an object that must be parsed whole: a name has an escape, or it may stand for a type. */
   #object(wanted: Members): JsonObject | undefined {
     const text = this.#text;
     const object: JsonObject = {};

@@ -1,6 +1,5 @@
 /** A large document that is read again comes from the cache of BSON, which is never stale. */
 import { expect, test, vi } from 'vitest';
-import { WireForms } from '../../../../src/partition/cache/wire-forms.ts';
 import { openMongoRegions } from '../../../kit/mongo-regions.ts';
 
 const { regions, connect, ...a } = await openMongoRegions({ merge: true });
@@ -17,7 +16,7 @@ async function expectRead(client, fields, more = {}) {
 
 test('only the first two reads transcode the document', async () => {
   await insert();
-  const made = vi.spyOn(WireForms.prototype, 'offer');
+  const made = vi.spyOn(regions.region('A').wireForms, 'offer');
   for (let round = 0; round < 3; round++) await expectRead(a, { x: 0, y: 0 });
   await a.aggregate('c', [{ $project: { size: { $bsonSize: '$$ROOT' } } }]);
   expect(made).toHaveBeenCalledTimes(2);
