@@ -1,6 +1,6 @@
 /**
  * A backtracking virtual machine for the patterns that no finite automaton can match: those with lookaheads,
- * back-references, or atomic or possessive parts. It runs the instructions that `Assembler` emits.
+ * back-references, conditionals, or atomic or possessive parts. It runs the instructions of `Assembler`.
  *
  * Backtracking can take exponential time. So the matcher counts its steps, keeps every step short, yields at
  * regular intervals, and fails with an error once it exceeds its budget. A *text place* is an offset into the
@@ -14,8 +14,8 @@
  * A recursion is a subroutine call. Its frame holds a copy of the registers, and stays until the matcher
  * backtracks past the call.
  *
- * No library in wide use counts its steps or can pause. Conditionals, verbs, `\G` and `\C` are refused,
- * because no query is known to need them.
+ * No library in wide use counts its steps or can pause. Verbs, `\G` and `\C` are refused, because no
+ * query is known to need them.
  */
 import type { Steps } from '../base/index.ts';
 import { type BacktrackingPattern, type Instruction, NOWHERE } from './backtracking-program.ts';
@@ -172,6 +172,10 @@ export class BacktrackingMatcher {
       case 'save':
         this.#save(instruction.register, this.#place);
         return true;
+      case 'set':
+      case 'copy':
+      case 'holds':
+        return this.#usesRegister(instruction);
       case 'again':
         if (this.#registers[instruction.register] !== this.#place) this.#at = instruction.to;
         return true;
@@ -193,6 +197,15 @@ export class BacktrackingMatcher {
       default:
         return this.#confines(instruction);
     }
+  }
+
+  #usesRegister(instruction: Instruction & { op: 'set' | 'copy' | 'holds' }): boolean {
+    const { op, register } = instruction;
+    const value = op === 'copy' ? this.#registers[instruction.from] : instruction.value;
+    const held = this.#registers[register] as number;
+    if (op === 'holds') return held >= 0 && held === (value ?? held);
+    this.#save(register, value as number);
+    return true;
   }
 
   #call(to: number): void {

@@ -29,6 +29,10 @@ export type Instruction =
   /** Continues with the next instruction, and backtracks to `to`. With `isLate`, it tries `to` first. */
   | { readonly op: 'fork'; to: number; readonly isLate: boolean }
   | { readonly op: 'save'; readonly register: number }
+  | { readonly op: 'set'; readonly register: number; readonly value: number }
+  | { readonly op: 'copy'; readonly register: number; readonly from: number }
+  /** Fails unless the register has that value, or without one any. */
+  | { readonly op: 'holds'; readonly register: number; readonly value: number | undefined }
   /** Loops back to `to`, unless the iteration has consumed nothing since `register` was saved. */
   | { readonly op: 'again'; readonly to: number; readonly register: number }
   /** Opens an atomic group or lookaround: saves the stack's height in `register`, the place in the next. */
@@ -76,7 +80,7 @@ export interface BacktrackingPattern {
 }
 
 /**
- * With `isTest` the caller will not read the groups, so they are captured only for back-references.
+ * With `isTest` the caller will not read the groups, so they are captured only if the pattern does.
  * @throws InvalidPattern for an invalid class or a missing group; UnknownConstruct beyond a limit.
  */
 export function compileBacktracking(
@@ -84,7 +88,8 @@ export function compileBacktracking(
   isTest = false,
   sizeMax = PROGRAM_SIZE_MAX,
 ): BacktrackingPattern {
-  const assembler = new Assembler(2 * (groupCount + 1), !isTest || has(root, 'reference'), sizeMax);
+  const catches = !isTest || has(root, 'reference', 'captured');
+  const assembler = new Assembler(2 * (groupCount + 1), catches, sizeMax);
   assembler.addRoot(root);
   assembler.addSubroutines(root);
   const { program, registerCount, runCount } = assembler;
@@ -98,16 +103,15 @@ interface Run {
 }
 
 /**
- * The run with which `part` begins, if its result can be memoized. Without back-references, whether the rest
+ * The run with which `part` begins, if its result can be memoized. If the rest reads no group, whether it
  * matches depends only on the place, so one attempt answers for other places within the run.
  */
 function runOf(part: PatternNode): Run | undefined {
   const [characters, ...rest] = part.kind === 'sequence' ? part.parts : [part];
   if (characters?.kind !== 'repetition' || characters.part.kind !== 'character') return undefined;
   const { min, max } = characters.count;
-  if (min > 1 || max !== Number.POSITIVE_INFINITY || has(part, 'reference') || has(part, 'call'))
-    return undefined;
-  return { characters, rest };
+  if (min > 1 || max !== Number.POSITIVE_INFINITY) return undefined;
+  return has(part, 'reference', 'call', 'captured', 'called') ? undefined : { characters, rest };
 }
 
 class Assembler {
@@ -118,6 +122,8 @@ class Assembler {
   readonly #catches: boolean;
   readonly #sizeMax: number;
   readonly #calls: { readonly call: { to: number }; readonly group: number }[] = [];
+  /** The register with the group of the innermost recursion, once a condition has asked for it. */
+  #called: number | undefined;
   /** A repetition emits its nodes several times. */
   readonly #tests = new Map<PatternNode, (code: number) => boolean>();
 
@@ -148,9 +154,11 @@ class Assembler {
   /** Emits a subroutine for each group that is called. A subroutine may add further calls. */
   addSubroutines(root: PatternNode): void {
     const starts = new Map<number, number>();
+    const asksForCalls = has(root, 'called');
     for (const { call, group } of this.#calls) {
       if (!starts.has(group)) {
         starts.set(group, this.program.length);
+        if (asksForCalls) this.emit({ op: 'set', register: this.#calledRegister(), value: group });
         this.add(groupIn(root, group) ?? root);
         this.emit({ op: 'return' });
       }
@@ -201,13 +209,8 @@ class Assembler {
         this.#repetition(node);
         break;
       case 'group':
-        if (!this.#catches) {
-          this.add(node.part);
-          break;
-        }
-        this.emit({ op: 'save', register: 2 * node.number });
-        this.add(node.part);
-        this.emit({ op: 'save', register: 2 * node.number + 1 });
+        if (this.#catches) this.#capture(node);
+        else this.add(node.part);
         break;
       case 'atomic':
         this.#atomic(node.part);
@@ -215,7 +218,44 @@ class Assembler {
       case 'look':
         this.#look(node);
         break;
+      case 'conditional':
+        this.#conditional(node);
+        break;
+      case 'captured':
+        this.emit({ op: 'holds', register: 2 * node.group() + 1, value: undefined });
+        break;
+      case 'called':
+        this.emit({ op: 'holds', register: this.#calledRegister(), value: node.group() || undefined });
+        break;
     }
+  }
+
+  /** A back-reference within the group sees its previous text, so the new start waits in a register. */
+  #capture({ part, number }: PatternNode & { kind: 'group' }): void {
+    const start = has(part, 'reference') ? this.registerCount++ : 2 * number;
+    this.emit({ op: 'save', register: start });
+    this.add(part);
+    if (start !== 2 * number) this.emit({ op: 'copy', register: 2 * number, from: start });
+    this.emit({ op: 'save', register: 2 * number + 1 });
+  }
+
+  #calledRegister(): number {
+    this.#called ??= this.registerCount++;
+    return this.#called;
+  }
+
+  /** The commit discards the way to `no`, so that a failure of `yes` does not try it. */
+  #conditional({ condition, yes, no }: PatternNode & { kind: 'conditional' }): void {
+    const register = this.#begin();
+    const otherwise = this.#fork();
+    this.add(condition);
+    this.emit({ op: 'commit', register, isLook: true });
+    this.add(yes);
+    const done: Instruction = { op: 'jump', to: 0 };
+    this.emit(done);
+    otherwise.land();
+    this.add(no);
+    done.to = this.program.length;
   }
 
   /** Emits a fork whose target is the next instruction emitted after the call of `land`. */
@@ -244,7 +284,11 @@ class Assembler {
   }
 
   #repetition({ part, count: { min, max, isLazy } }: PatternNode & { kind: 'repetition' }): void {
-    if (isNothing(part)) return;
+    if (isNothing(part)) {
+      // Its groups capture the empty string, which a condition can tell from none.
+      if (min > 0 || (max > 0 && !isLazy)) this.add(part);
+      return;
+    }
     for (let i = 0; i < min; i++) this.add(part);
     if (max === Number.POSITIVE_INFINITY) {
       this.#loop(part, isLazy);
@@ -353,9 +397,9 @@ function groupIn(node: PatternNode, number: number): PatternNode | undefined {
     .find((found) => found !== undefined);
 }
 
-/** Whether the tree contains a node of that kind. */
-function has(node: PatternNode, kind: PatternNode['kind']): boolean {
-  return hasNode(node, (one) => one.kind === kind);
+/** Whether the tree contains a node of one of the kinds. */
+function has(node: PatternNode, ...kinds: PatternNode['kind'][]): boolean {
+  return hasNode(node, (one) => kinds.includes(one.kind));
 }
 
 /** Whether the node matches only the empty string. Unrolling it might never reach the size limit. */

@@ -23,7 +23,24 @@ export type PatternNode =
   | { readonly kind: 'sequence'; readonly parts: readonly PatternNode[] }
   | { readonly kind: 'choice'; readonly options: readonly PatternNode[] }
   | { readonly kind: 'repetition'; readonly part: PatternNode; readonly count: Count }
-  | { readonly kind: 'group'; readonly part: PatternNode; readonly number: number }
+  /** With `isRenumbered`, a branch reset has given it the number of an earlier group. */
+  | {
+      readonly kind: 'group';
+      readonly part: PatternNode;
+      readonly number: number;
+      readonly isRenumbered?: true;
+    }
+  /** Matches `yes` where `condition`, which consumes no text, holds, and `no` elsewhere. */
+  | {
+      readonly kind: 'conditional';
+      readonly condition: PatternNode;
+      readonly yes: PatternNode;
+      readonly no: PatternNode;
+    }
+  /** A condition: the group has matched. */
+  | { readonly kind: 'captured'; readonly group: () => number }
+  /** A condition: the innermost recursion is one into the group, or with 0 into any. */
+  | { readonly kind: 'called'; readonly group: () => number }
   | { readonly kind: 'reference'; readonly group: () => number; readonly ignoresCase: boolean }
   /** A recursion: matches the pattern of a group, or with 0 the whole pattern. */
   | { readonly kind: 'call'; readonly group: () => number }
@@ -49,6 +66,7 @@ interface Count {
 
 export function childrenOf(node: PatternNode): readonly PatternNode[] {
   if ('part' in node) return [node.part];
+  if (node.kind === 'conditional') return [node.condition, node.yes, node.no];
   return node.kind === 'sequence' ? node.parts : node.kind === 'choice' ? node.options : [];
 }
 
@@ -62,7 +80,6 @@ export function needsBacktracking(node: PatternNode): boolean {
   if (node.kind === 'look') return !node.isBehind;
   if (node.kind === 'atomic') return node.isLineEnd !== true;
   if (node.kind === 'anchor') return node.isUnicode;
-  return (
-    node.kind === 'reference' || node.kind === 'call' || node.kind === 'restart' || node.kind === 'member'
-  );
+  if (node.kind === 'group') return node.isRenumbered === true;
+  return ['reference', 'call', 'restart', 'member', 'conditional'].includes(node.kind);
 }

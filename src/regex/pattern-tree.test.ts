@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { finish } from '../base/index.ts';
 import { compilePattern } from './compiled-pattern.ts';
 
 const firstMatch = (pattern, modifiers, text) =>
@@ -34,3 +35,56 @@ test.each(['{2}', 'a(?i)*', '(?<n>a)(?<n>b)', 'a{2,1}', '[]\\s', '[z-a]', 'a)', 
     for (const one of [pattern, `(?!_)|${pattern}`]) expect(compilePattern(one, '', true)).toBeUndefined();
   },
 );
+
+// The groups are those that mongod 7 gives.
+test.each([
+  ['^(\\()?\\d+(?(1)\\))$', '(12)', ['(12)', '(']],
+  ['(?<n>a)?(?(<n>)b|c)', 'ac', ['c', undefined]],
+  ["(?<n>a)?(?('n')b|c)", 'ab', ['ab', 'a']],
+  ['(?<n>a)?(?(n)b|c)', 'ab', ['ab', 'a']],
+  ['(a)?(?(-1)b|c)', 'ab', ['ab', 'a']],
+  ['(?(+1)b|c)(a)', 'ca', ['ca', 'a']],
+  ['(?(?=a)ab|c)', 'ac', ['c']],
+  ['(?(?!a)c|ab)', 'ab', ['ab']],
+  ['(?(?<=x)a|b)', 'xa', ['a']],
+  ['(?(?<!x)b|a)', 'xa', ['a']],
+  ['(?(?=(a))ab|c)', 'ab', ['ab', 'a']],
+  ['(?(?!(a))c|ab)', 'ab', ['ab', 'a']],
+  ['(?(DEFINE)(?<d>\\d+))x(?&d)', 'x12', ['x12', undefined]],
+  ['(?(R)a|b(?R)?)', 'ba', ['ba']],
+  ['((?(R1)a|b(?1)))', 'ba', ['ba', 'ba']],
+  ['(?<n>(?(R&n)a|b(?&n)))', 'ba', ['ba', 'ba']],
+  ['(?(R0)a|b(?R))', 'ba', ['ba']],
+  ['(a(?(1)b|c))+', 'acab', ['acab', 'ab']],
+  ['(?|(a)|(b))(c)', 'bc', ['bc', 'b', 'c']],
+  ['(?|(a)(b)|(c))(d)\\3', 'cdd', ['cdd', 'c', undefined, 'd']],
+  ['(?|(a)|(b))\\1', 'bb', ['bb', 'b']],
+  ['(?|(abc)|(def))(?1)', 'defabc', ['defabc', 'def']],
+  ['(?|(?<n>a)|(?<n>b))\\k<n>', 'bb', ['bb', 'b']],
+  ['(?|(a)|(b))+', 'ab', ['ab', 'b']],
+  ['(a)?(?(1)|b)*c', 'bbc', ['bbc', undefined]],
+  ['(a\\1?){3}', 'aaaaaa', ['aaaaaa', 'aaa']],
+  ['()(?(1)a|b)', 'a', ['a', '']],
+  ['(?<=(a)?(?(1)b|c))d', 'abd', ['d', 'a']],
+  ['(?<R>a)?(?(R)b|c)', 'ab', ['ab', 'a']],
+])('a conditional or branch reset: /%s/', (pattern, text, groups) => {
+  expect([...compilePattern(pattern, '', false).matches(text)].find(Boolean)?.groups).toEqual(groups);
+  expect(finish(compilePattern(pattern, '', true).test(text))).toBe(true);
+});
+
+test.each(['(12', '12)'])('a conditional does not try its other branch: %s', (text) => {
+  expect(finish(compilePattern('^(\\()?\\d+(?(1)\\))$', '', true).test(text))).toBe(false);
+});
+
+test.each([
+  '(?(2)b|c)(a)',
+  '(?(0)b|c)',
+  '(a)(?(1)b|c|d)',
+  '(?(DEFINE)a|b)',
+  '(?|(?<n>a)|(?<m>b))',
+  '(?|(?<n>a)|(b)(?<n>c))',
+  '(?(?:a)b)',
+  '(?(x)b)',
+])('/%s/ is invalid', (pattern) => {
+  expect(compilePattern(pattern, '', true)).toBeUndefined();
+});

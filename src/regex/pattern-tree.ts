@@ -31,14 +31,15 @@ interface Flags {
 
 const CONSTRUCTS: readonly (readonly [start: RegExp, name: string])[] = [
   [/^\(\*/, 'a verb'],
-  [/^\(\?\|/, 'a branch reset'],
-  [/^\(\?\(/, 'a conditional'],
+  [/^\(\?\(\*/, 'a verb'],
   [/^\\[GC]/, 'one of \\G and \\C'],
 ];
 
 const CALL = /\(\?(?:R|([+-]?\d+)|(?:&|P>)(\w+))\)|\\g[<'](?:([+-]?\d+)|(\w+))[>']/y;
 const REFERENCE = /\\(?:([1-9]\d*)|g\{?(-?\d+)\}?|[gk](?:\{(\w+)\}|<(\w+)>|'(\w+)'))|\(\?P=(\w+)\)/y;
 const GROUP = /\((?:\?(?:P?<(?![=!])(\w+)>|'(\w+)'|(<?[=!])|(>)|([imsxU]*(?:-[imsxU]*)?)([:)])))?/y;
+/** What follows `(?` in a conditional, unless it is a lookaround: a number, a quoted name or a bare word. */
+const CONDITION = /\((?:([+-]?\d+)|<(\w+)>|'(\w+)'|((?:R&)?\w+))\)/y;
 const COUNT = /([*+?]|\{(\d+)(?:(,)(\d*))?\})/y;
 /** A character class, an escape sequence or a plain character. */
 const CHARACTER = new RegExp(
@@ -52,6 +53,8 @@ const CHARACTER = new RegExp(
   'isuy',
 );
 const NESTING_MAX = 250;
+const EMPTY: PatternNode = { kind: 'sequence', parts: [] };
+const NEVER: PatternNode = { kind: 'member', matches: () => false };
 
 const PLAIN = /[^\\[(.*+?{^$]/uy;
 
@@ -65,6 +68,8 @@ class PatternParser {
   readonly #names = new Map<string, number>();
   #flags: Flags;
   #groupCount = 0;
+  /** The number of the last group that was opened. Within a branch reset, it may be below `#groupCount`. */
+  #lastGroup = 0;
   #nesting = 0;
   /** How many lookarounds enclose the current offset. */
   #looks = 0;
@@ -90,15 +95,32 @@ class PatternParser {
     return found;
   }
 
-  #choice(): PatternNode {
-    if (++this.#nesting > NESTING_MAX) throw new UnknownConstruct('too many groups in each other');
-    const flags = this.#flags;
-    const options = [this.#sequence()];
-    while (this.#take(/\|/y) !== undefined) options.push(this.#sequence());
-    this.#flags = flags;
-    this.#nesting--;
+  #choice(resetsBranches = false): PatternNode {
+    const options = this.#options(resetsBranches);
     const [only] = options;
     return only !== undefined && options.length === 1 ? only : { kind: 'choice', options };
+  }
+
+  /** With `resetsBranches`, each option numbers its groups from the same start. */
+  #options(resetsBranches = false): PatternNode[] {
+    if (++this.#nesting > NESTING_MAX) throw new UnknownConstruct('too many groups in each other');
+    const [flags, first] = [this.#flags, this.#lastGroup];
+    const options: PatternNode[] = [];
+    let highest = first;
+    do {
+      if (resetsBranches) this.#lastGroup = first;
+      options.push(this.#sequence());
+      highest = Math.max(highest, this.#lastGroup);
+    } while (this.#take(/\|/y) !== undefined);
+    this.#lastGroup = highest;
+    this.#flags = flags;
+    this.#nesting--;
+    return options;
+  }
+
+  #closed<T>(inner: T): T {
+    if (this.#take(/\)/y) === undefined) throw new InvalidPattern('a group does not end');
+    return inner;
   }
 
   #sequence(): PatternNode {
@@ -150,6 +172,8 @@ class PatternParser {
     const rest = this.#pattern.slice(this.#at, this.#at + 8);
     const unknown = CONSTRUCTS.find(([start]) => start.test(rest));
     if (unknown !== undefined) throw new UnknownConstruct(unknown[1]);
+    if (this.#take(/\(\?\|/y) !== undefined) return this.#closed(this.#choice(true));
+    if (this.#take(/\(\?(?=\()/y) !== undefined) return this.#conditional();
     const call = this.#take(CALL);
     if (call !== undefined) return this.#call(call);
     if (this.#take(/\\X/y) !== undefined) return GRAPHEME;
@@ -186,7 +210,7 @@ class PatternParser {
   }
 
   #reference([, number, relative, ...names]: RegExpExecArray): PatternNode {
-    const before = this.#groupCount;
+    const before = this.#lastGroup;
     const name = names.find((one) => one !== undefined);
     const group = () => {
       const found =
@@ -199,40 +223,68 @@ class PatternParser {
   }
 
   #call([, bare, bareName, quoted, quotedName]: RegExpExecArray): PatternNode {
-    const [number = '0', name] = [bare ?? quoted, bareName ?? quotedName];
-    const origin = number.startsWith('-')
-      ? this.#groupCount + 1
-      : number.startsWith('+')
-        ? this.#groupCount
-        : 0;
-    const group = () => {
+    return { kind: 'call', group: this.#groupOf(bare ?? quoted, bareName ?? quotedName) };
+  }
+
+  /** The group with that name, or else with that absolute or relative number. 0 is the whole pattern. */
+  #groupOf(number = '0', name?: string): () => number {
+    const isRelative = /^[+-]/.test(number);
+    const origin = isRelative ? this.#lastGroup + Number(number.startsWith('-')) : 0;
+    return () => {
       const found = name === undefined ? origin + Number(number) : (this.#names.get(name) ?? -1);
-      const lowest = /^[+-]/.test(number) ? 1 : 0;
-      if (found < lowest || found > this.#groupCount) throw new InvalidPattern('there is no such group');
+      if (found < Number(isRelative) || found > this.#groupCount)
+        throw new InvalidPattern('there is no such group');
       return found;
     };
-    return { kind: 'call', group };
+  }
+
+  #conditional(): PatternNode {
+    const condition = this.#condition();
+    const [yes = EMPTY, no = EMPTY, ...others] = this.#closed(this.#options());
+    if (others.length > 0 || (condition === NEVER && no !== EMPTY))
+      throw new InvalidPattern('a conditional has too many branches');
+    // As in PCRE, what a negative lookaround has captured holds in the second branch.
+    if (condition.kind === 'look' && condition.isNot)
+      return { kind: 'conditional', condition: { ...condition, isNot: false }, yes: no, no: yes };
+    return { kind: 'conditional', condition, yes, no };
+  }
+
+  #condition(): PatternNode {
+    if (this.#take(/(?=\(\?<?[=!])/y) !== undefined) return this.#atom();
+    if (this.#take(/\(VERSION>?=/y) !== undefined) throw new UnknownConstruct('a condition on the version');
+    const [, number, bracketed, quoted, word] = this.#take(CONDITION) ?? [];
+    if (word === 'DEFINE') return NEVER;
+    const name = bracketed ?? quoted ?? word;
+    if (name === undefined && !Number(number)) throw new InvalidPattern('a condition names no group');
+    // A group may have a name such as `R1`, which then means that group.
+    const recursion = word === undefined || this.#names.has(word) ? null : /^R(?:(\d+)|&(\w+))?$/.exec(word);
+    if (recursion !== null) return { kind: 'called', group: this.#groupOf(recursion[1], recursion[2]) };
+    return { kind: 'captured', group: this.#groupOf(number, name) };
   }
 
   #group([whole, name, quoted, look, atomic, flags, end]: RegExpExecArray): PatternNode {
     if (flags !== undefined && end === ')') {
       this.#flags = this.#changed(flags);
       if (this.#takeNext(COUNT) !== undefined) throw new InvalidPattern('it repeats a change of flags');
-      return { kind: 'sequence', parts: [] };
+      return EMPTY;
     }
     const catches = whole === '(' || (name ?? quoted) !== undefined;
-    const number = catches ? ++this.#groupCount : 0;
+    const number = catches ? ++this.#lastGroup : 0;
+    const isRenumbered = number <= this.#groupCount;
+    this.#groupCount = Math.max(this.#groupCount, number);
     const called = name ?? quoted;
-    if (called !== undefined && this.#names.has(called)) throw new InvalidPattern('two groups have one name');
-    if (called !== undefined) this.#names.set(called, number);
+    if (called !== undefined && this.#names.get(called) !== number) {
+      if (this.#names.has(called) || (isRenumbered && this.#names.values().some((one) => one === number)))
+        throw new InvalidPattern('two groups have one name, or one number has two');
+      this.#names.set(called, number);
+    }
     const outside = this.#flags;
     if (flags !== undefined) this.#flags = this.#changed(flags);
     if (look !== undefined) this.#looks++;
-    const part = this.#choice();
+    const part = this.#closed(this.#choice());
     if (look !== undefined) this.#looks--;
     this.#flags = outside;
-    if (this.#take(/\)/y) === undefined) throw new InvalidPattern('a group does not end');
-    if (catches) return { kind: 'group', part, number };
+    if (catches) return { kind: 'group', part, number, ...(isRenumbered && { isRenumbered }) };
     if (atomic !== undefined) return { kind: 'atomic', part };
     if (look === undefined) return part;
     return { kind: 'look', part, isBehind: look.startsWith('<'), isNot: look.endsWith('!') };
