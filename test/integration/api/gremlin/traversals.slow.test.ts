@@ -148,6 +148,22 @@ test('vertices with one id in two partitions keep their own edges', async () => 
   expect(await run("g.V(['s', 'b']).drop(); g.E().count()")).toEqual([3]);
 });
 
+test('property() may repeat the label of an element, and cannot change it', async () => {
+  const own = await towns('labels');
+  expect(await own("g.E('ab').property('label', 'road').property('km', 6).values('km')")).toEqual([6]);
+  expect(await own("g.V('a').property('label', 'town').property(label, 'town').label()")).toEqual(['town']);
+  const upsert = (found) =>
+    `g.V().has('id', 'b').as('from').V().has('id', 'a').${found}.property('label', 'path')`;
+  const add = "addE('path').from('from')";
+  for (let round = 0; round < 2; round++)
+    expect(await own(`${upsert(`coalesce(inE('path'), ${add})`)}.label()`)).toEqual(['path']);
+  // Where the edge exists, this form goes on with the vertex.
+  await expect(own(upsert(`choose(inE('path'), identity(), ${add})`))).rejects.toThrow(
+    "'label' is read-only",
+  );
+  expect(await own("g.V('a').union(label(), inE('path').count())")).toEqual(['town', 1]);
+});
+
 test('after a cut, both keys survive and an edge of a dropped vertex is hidden', async () => {
   const [a, b] = [await towns('cut'), runner('cut', 'B')];
   await regions.run(2_000);
