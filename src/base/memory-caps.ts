@@ -41,6 +41,7 @@ const KEPT = {
   logOffsets: { mib: 8, share: 0.01, of: 'region' },
   sendWindow: { mib: Infinity, share: 0.02, of: 'region' },
   sharedChunks: { mib: 16, share: 0.02, of: 'region' },
+  recentRows: { mib: 64, share: 0.02, of: 'region' },
   hopCache: { mib: 64, share: 0.04, of: 'region' },
 } satisfies Record<string, Cap>;
 

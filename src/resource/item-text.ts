@@ -233,6 +233,12 @@ export function withoutSystemProperties(complete: Buffer): string {
   return `${complete.toString('utf8', 0, complete.lastIndexOf(',"_rid":"'))}}`;
 }
 
+/** Whether `withSystemProperties` made the complete item from this text, which ends with its brace. */
+export function isCompletionOf(complete: Buffer, text: Buffer): boolean {
+  const end = text.length - 1;
+  return complete.lastIndexOf(',"_rid":"') === end && text.compare(complete, 0, end, 0, end) === 0;
+}
+
 /** A complete item with the `_etag` and `_ts` of another. Both must come from `withSystemProperties`. */
 export function withVersionOf(complete: Buffer, other: Buffer): Buffer {
   const at = (item: Buffer) => item.lastIndexOf('"_etag":');

@@ -65,6 +65,13 @@ export function emptyRow(key: JsonObject): CellRow {
   return { key, deletedAt: NEVER_DELETED, cells: new Map(), groups: new Map(), ranges: [] };
 }
 
+/** A row that can be edited without changing the given one. */
+export function copyOfRow(row: CellRow): CellRow {
+  const groups = new Map<string, CellGroup>();
+  for (const [name, group] of row.groups) groups.set(name, { ...group, cells: new Map(group.cells) });
+  return { ...row, cells: new Map(row.cells), groups };
+}
+
 /** Writes a cell, unless a tombstone or the existing cell wins over it. */
 export function putCell(set: CellSet, name: string, cell: Cell): void {
   const present = set.cells.get(name);
@@ -164,7 +171,9 @@ export function setsOf(row: CellRow): CellSet[] {
 /** Forgets the cells that expired, or were deleted, up to the given Unix time. */
 export function purgeCells(row: CellRow, seconds: number): void {
   for (const { cells } of setsOf(row))
-    for (const [name, { expiry }] of cells) if (expiry !== 0 && expiry <= seconds) cells.delete(name);
+    cells.forEach(({ expiry }, name) => {
+      if (expiry !== 0 && expiry <= seconds) cells.delete(name);
+    });
 }
 
 /** How a row written at `nowSeconds` is stored: its time to live, and whether queries skip it. */

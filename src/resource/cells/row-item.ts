@@ -16,11 +16,13 @@ import {
   mapSteps,
   type Steps,
   sortSteps,
+  WORK_PER_TURN,
 } from '../../base/index.ts';
 import {
   type Cell,
   type CellGroup,
   type CellRow,
+  type CellSet,
   type CellTime,
   emptyRow,
   NEVER_DELETED,
@@ -51,6 +53,7 @@ export interface RowMetadata {
 }
 
 const CELL_WORK = 128;
+const CELLS_PER_STEP = WORK_PER_TURN / CELL_WORK;
 
 const storeTime = (time: CellTime): StoredTime => (typeof time === 'bigint' ? String(time) : time);
 const byName = (a: [string, unknown], b: [string, unknown]) => (a[0] < b[0] ? -1 : 1);
@@ -112,19 +115,29 @@ export function* encodeRowSteps(row: CellRow): Steps<JsonObject> {
   for (const [name, { shape, deletedAt, cells }] of [...row.groups].sort(byName)) {
     const deleted = deletedAt > row.deletedAt ? storeTime(deletedAt) : null;
     if (deleted === null && cells.size === 0) continue;
-    const entries: [string, Cell][] = [];
-    yield* forEachSteps(cells, CELL_WORK, (entry) => entries.push(entry));
-    const sorted = yield* sortSteps(entries, byName);
-    const live = sorted.filter(([, cell]) => cell.value !== null);
-    if (live.length > 0) item[name] = valueOfGroup(shape, live);
-    const stored = yield* mapSteps(sorted, CELL_WORK, ([key, cell]) =>
-      storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'),
-    );
+    const [keys, sorted] = yield* inKeyOrder(cells);
+    const stored: StoredCell[] = [];
+    const values: Json[] = [];
+    for (let at = 0; at < keys.length; at++) {
+      if (at % CELLS_PER_STEP === CELLS_PER_STEP - 1) yield;
+      const [key, cell] = [keys[at] as string, sorted[at] as Cell];
+      if (cell.value !== null) values[shape === 'fields' ? Number(key) : values.length] = cell.value;
+      stored.push(storeCell(metadata, key, cell, cell.value !== null && shape !== 'sum'));
+    }
+    if (values.length > 0) item[name] = valueOfGroup(shape, values);
     metadata.groups ??= [];
     metadata.groups.push([name, shape, deleted, stored]);
   }
   summarize(row, metadata);
   return Object.assign(item, { _cql: metadata as unknown as Json });
+}
+
+/** A decoded group is in order already, unless it has new cells. */
+function* inKeyOrder(cells: CellSet['cells']): Steps<[keys: string[], cells: Cell[]]> {
+  const keys = [...cells.keys()];
+  if (keys.every((key, at) => at === 0 || (keys[at - 1] as string) < key)) return [keys, [...cells.values()]];
+  const sorted = yield* sortSteps(keys, (a, b) => (a < b ? -1 : 1));
+  return [sorted, yield* mapSteps(sorted, CELL_WORK, (key) => cells.get(key) as Cell)];
 }
 
 function summarize(row: CellRow, metadata: RowMetadata): void {
@@ -156,18 +169,12 @@ function storeCell(metadata: RowMetadata, name: string, cell: Cell, isShown: boo
     : [name, time, cell.expiry];
 }
 
-function valueOfGroup(shape: CellGroup['shape'], live: [string, Cell][]): Json {
-  if (shape === 'elements') return live.map(([, cell]) => cell.value);
-  if (shape === 'sum')
-    return jsonInteger(
-      BigInt.asIntN(
-        64,
-        live.reduce((sum, [, cell]) => sum + BigInt(cell.value as string), 0n),
-      ),
-    );
-  const fields: Json[] = [];
-  for (const [key, cell] of live) fields[Number(key)] = cell.value;
-  return Array.from(fields, (value) => value ?? null);
+/** `values` are those of the live cells. A field has its place in them. */
+function valueOfGroup(shape: CellGroup['shape'], values: Json[]): Json {
+  if (shape === 'elements') return values;
+  if (shape === 'fields') return Array.from(values, (value) => value ?? null);
+  const sum = values.reduce<bigint>((total, value) => total + BigInt(value as string), 0n);
+  return jsonInteger(BigInt.asIntN(64, sum));
 }
 
 /** The inverse of `encodeRow`. Ignores system properties. */

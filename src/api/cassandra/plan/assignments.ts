@@ -10,7 +10,6 @@ import {
   type CellRow,
   type CellTime,
   cellTimeOf,
-  decodeRow,
   deleteCells,
   groupOf,
   jsonInteger,
@@ -109,10 +108,12 @@ function freePrefix(edit: Edit, column: Column, isPrepended: boolean): string {
 /** The live elements of a list, in order. It shows this statement's writes, but not the rest of its batch. */
 function listCells({ writer, row, listWrites }: Edit, column: Column): [string, Cell][] {
   const item = writer.live((row.key as ItemKey).id);
-  const cells = new Map(item && decodeRow(item).groups.get(column.property)?.cells);
-  const list = { deletedAt: NEVER_DELETED, cells };
-  for (const [written, key, cell] of listWrites) if (written === column) putCell(list, key, cell);
-  return [...cells].filter(([, cell]) => cell.value !== null).sort(([a], [b]) => compareText(a, b));
+  const stored = item && writer.cellsOf(item).groups.get(column.property)?.cells;
+  const own = listWrites.filter(([written]) => written === column);
+  // Other requests share the stored cells.
+  const cells = (own.length === 0 && stored) || new Map(stored);
+  for (const [, key, cell] of own) putCell({ deletedAt: NEVER_DELETED, cells }, key, cell);
+  return [...cells].filter((entry) => entry[1].value !== null).sort((a, b) => compareText(a[0], b[0]));
 }
 
 /** Replaces a column's value. */

@@ -1,17 +1,10 @@
-import {
-  isHeavy,
-  LARGE_TEXT_BYTES,
-  parseSteps,
-  StepCounter,
-  type Steps,
-  stringifySteps,
-  WORK_PER_TURN,
-} from '../../../base/index.ts';
+import { LARGE_TEXT_BYTES, parseSteps, StepCounter, type Steps, WORK_PER_TURN } from '../../../base/index.ts';
 import type { ItemTransaction } from '../../../engine/index.ts';
 import {
   type CellRow,
   type CellTime,
   cellTimeOf,
+  copyOfRow,
   decodeRow,
   decodeRowSteps,
   deleteCells,
@@ -29,12 +22,20 @@ import {
 } from '../../../resource/index.ts';
 import { nowMsOf, type Request } from '../request.ts';
 import type { Table } from '../schema/table.ts';
+import type { CqlType } from '../types/cql-type.ts';
 import { type ItemKey, STATIC_ID } from './keys.ts';
+import { keepRow, type RecentRow, recentRowOf } from './recent-rows.ts';
 import { liveItem, parsedRow, parseItem, parseStaticItem, type Row } from './row.ts';
 import { checkRowSize } from './row-size.ts';
+import { type Blocks, hasLongCollection, rowTextSteps, textSteps } from './row-text.ts';
 
 /** The work of editing or encoding a typical row. */
 const ROW_WORK = 4_096;
+/** No value of a type with at most this many levels is nested too deeply for an item. */
+const SHALLOW_LEVELS = 16;
+
+const hasLevels = ({ parts }: CqlType, most: number): boolean =>
+  most > 0 && parts.every((part) => hasLevels(part, most - 1));
 
 /** Reads and edits the rows of one partition inside an engine transaction. Reads do not see the edits. */
 export class PartitionWriter {
@@ -52,6 +53,8 @@ export class PartitionWriter {
   readonly #stored = new Map<string, ItemKey | undefined>();
   /** The large row that `load` has last decoded, for `edit`. */
   #decoded: { readonly item: ItemKey; readonly row: CellRow } | undefined;
+  /** The stored rows that this node still has in decoded form. */
+  readonly #recent = new Map<string, RecentRow>();
   readonly #edited = new Map<string, CellRow>();
   /** The keys of list elements that the edits have chosen, in order. */
   readonly listKeys: string[] = [];
@@ -80,16 +83,31 @@ export class PartitionWriter {
     if (id === STATIC_ID && this.#table.clustering.length === 0) return undefined;
     if (!this.#stored.has(id)) {
       const body = this.#transaction.get(id)?.body;
-      this.#stored.set(id, body && (id === STATIC_ID ? parseStaticItem : parseItem)(body));
+      const parse = id === STATIC_ID ? parseStaticItem : parseItem;
+      this.#stored.set(id, body && (this.#recall(id, body) ?? parse(body)));
     }
     return this.#stored.get(id);
+  }
+
+  #recall(id: string, body: Buffer): ItemKey | undefined {
+    const recent = recentRowOf(this.#request.node, body);
+    if (recent !== undefined) this.#recent.set(id, recent);
+    return recent?.item;
+  }
+
+  /** The cells of an item that `live` has given. The caller must not change them. */
+  cellsOf(item: ItemKey): CellRow {
+    const recent = this.#recent.get(item.id);
+    return recent?.item === item ? recent.row : decodeRow(item);
   }
 
   /** Reads a row ahead of its use, in steps if it is large. */
   *load({ id }: ItemKey): Steps<void> {
     if (id === STATIC_ID || this.#stored.has(id)) return;
     const body = this.#transaction.get(id)?.body;
-    if (body === undefined || body.length < LARGE_TEXT_BYTES) this.#stored.set(id, body && parseItem(body));
+    const recalled = body && this.#recall(id, body);
+    if (body === undefined || recalled !== undefined) this.#stored.set(id, recalled);
+    else if (body.length < LARGE_TEXT_BYTES) this.#stored.set(id, parseItem(body));
     else {
       const item = (yield* parseSteps(body)) as ItemKey;
       this.#stored.set(id, item);
@@ -123,15 +141,17 @@ export class PartitionWriter {
    */
   timeAfter(ids: readonly string[], floor: CellTime, ceiling: CellTime): CellTime {
     let latest = floor;
+    const note = (time: CellTime): void => {
+      if (time > latest && time <= ceiling) latest = time;
+    };
     for (const id of new Set([STATIC_ID, ...ids])) {
       const item = this.#load(id);
-      const row = item && (item === this.#decoded?.item ? this.#decoded.row : decodeRow(item));
-      const times = new Set([this.#rangeDeletion(id)]);
+      const row = item && (item === this.#decoded?.item ? this.#decoded.row : this.cellsOf(item));
+      note(this.#rangeDeletion(id));
       for (const { deletedAt, cells } of row ? setsOf(row) : []) {
-        times.add(deletedAt);
-        for (const { time } of cells.values()) times.add(time);
+        note(deletedAt);
+        for (const { time } of cells.values()) note(time);
       }
-      for (const time of times) if (time > latest && time <= ceiling) latest = time;
     }
     return cellTimeOf(jsonInteger(BigInt(latest) + 1n));
   }
@@ -151,13 +171,18 @@ export class PartitionWriter {
     const edited = this.#edited.get(key.id);
     if (edited !== undefined) return edited;
     const item = this.#load(key.id);
-    const row =
-      item === undefined ? emptyRow(key) : item === this.#decoded?.item ? this.#decoded.row : decodeRow(item);
+    const row = item === undefined ? emptyRow(key) : this.#editable(item);
     deleteCells(row, this.#rangeDeletion(key.id));
     purgeCells(row, this.#retentionSeconds - this.#table.graceSeconds);
     removeDroppedColumns(this.#table.stored, row);
     this.#edited.set(key.id, row);
     return row;
+  }
+
+  #editable(item: ItemKey): CellRow {
+    const recent = this.#recent.get(item.id);
+    if (recent !== undefined) return copyOfRow(recent.row);
+    return item === this.#decoded?.item ? this.#decoded.row : decodeRow(item);
   }
 
   /** `key` is that of the static item. */
@@ -192,20 +217,30 @@ export class PartitionWriter {
         cellsTtl < 0
           ? cellsTtl
           : Math.max(cellsTtl, tombstoneSecondsOf(row, this.#retentionSeconds, graceSeconds));
-      this.#transaction.write(id, { kind: 'put', body: yield* this.#encode(row), ttl, isUnindexed, guard });
+      const { text, blocks, item } = yield* this.#encode(row);
+      // The engine has checked a stored row's key, and need not read a long row only to measure its depth.
+      const isWellFormed =
+        blocks !== undefined &&
+        this.#load(id) !== undefined &&
+        this.#table.columns.every(({ type }) => hasLevels(type, SHALLOW_LEVELS));
+      this.#transaction.write(id, { kind: 'put', body: text, ttl, isUnindexed, guard, isWellFormed });
+      if (blocks) keepRow(this.#request.node, { text, blocks, item, row }, this.#recent.get(id));
     }
   }
 
-  *#encode(row: CellRow): Steps<Buffer> {
+  /** `blocks` is set for a row with a long collection. */
+  *#encode(row: CellRow): Steps<Pick<RecentRow, 'text' | 'item'> & { readonly blocks: Blocks | undefined }> {
     if (this.isDue(this.#encodedBytes)) yield;
-    const after = (yield* encodeRowSteps(row)) as ItemKey;
-    const body = isHeavy(after) ? yield* stringifySteps(after) : Buffer.from(JSON.stringify(after));
-    this.#encodedBytes = body.length;
+    const item = (yield* encodeRowSteps(row)) as ItemKey;
+    const { text, blocks } = hasLongCollection(item)
+      ? yield* rowTextSteps(item, this.#recent.get(item.id)?.blocks)
+      : { text: yield* textSteps(item), blocks: undefined };
+    this.#encodedBytes = text.length;
     yield* checkRowSize(this.#request, this.#table, {
-      before: this.#load(after.id),
-      after,
-      storedBytes: body.length,
+      before: this.#load(item.id),
+      after: item,
+      storedBytes: text.length,
     });
-    return body;
+    return { text, blocks, item };
   }
 }
