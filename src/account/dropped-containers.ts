@@ -16,7 +16,8 @@
  */
 import { type Origin, VersionVector } from '../causality/index.ts';
 import { databaseRid, RID_NUMBER_MAX } from '../resource/index.ts';
-import type { FormerName, PartitionRecord } from './state.ts';
+import { clusterVersionOf } from './cluster-version.ts';
+import type { AccountState, FormerName, PartitionRecord } from './state.ts';
 
 /** Users cannot create an id that contains '#'. A dropped container's id in this database is its rid. */
 export const DROPPED_DATABASE = { id: '#dropped', rid: databaseRid(RID_NUMBER_MAX - 1) } as const;
@@ -48,4 +49,9 @@ export function writesUnder(
   const vector = new VersionVector();
   for (const one of [id, ...parents]) vector.join(new VersionVector(writes[one] ?? []));
   return vector;
+}
+
+/** Whether a dropped MongoDB view is kept too. An older node would take its name for that of a collection. */
+export function keepsDroppedViews(state: AccountState): boolean {
+  return clusterVersionOf(state) >= 4;
 }

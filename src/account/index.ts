@@ -94,6 +94,7 @@ export {
   DROPPED_KEEP_MS,
   DROPPED_KEEP_MS_MAX,
   isAmong,
+  keepsDroppedViews,
   owesReport,
   writesUnder,
 } from './dropped-containers.ts';

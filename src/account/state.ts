@@ -219,7 +219,7 @@ export interface ContainerRecord {
   /** For a MongoDB collection: the names that it had before recent renames or its drop, oldest first. */
   readonly formerNames?: readonly FormerName[];
   /** Set while the container is dropped but kept: see dropped-containers.ts and restore-window.ts. */
-  readonly dropped?: { readonly database: string; readonly keptUntilMs: number };
+  readonly dropped?: { readonly database: string; readonly keptUntilMs: number; readonly isView?: true };
   /** Set while a restore fills the container: what it becomes then. See commands/restores.ts. */
   readonly staged?: { readonly databaseRid: string; readonly definition: ContainerDefinition };
   /** For a global secondary index: what its builder has last reported. */
@@ -281,6 +281,8 @@ export interface PurgedName extends Pick<FormerName, 'id' | 'untilMs' | 'lastTim
   readonly database: string;
   /** Set for the name that the drop ended, if all regions had reported. */
   readonly writes?: Positions;
+  /** Only a stream of expanded events reports a view. From cluster version 4 on. */
+  readonly isView?: true;
 }
 
 export interface OfferRecord {

@@ -361,7 +361,10 @@ function deleteContainer(view: AccountView, command: Of<'deleteContainer'>): Dec
   checkMatch(container, command.ifMatch);
   const sources = withoutIndex(state, container);
   const edits = endNames(view, [container.rid], command.timeMs);
-  const containers = { ...edits.containers, put: [...(edits.containers?.put ?? []), ...sources] };
+  const kept = (edits.containers?.put ?? []).map((one) =>
+    command.isView && one.dropped ? { ...one, dropped: { ...one.dropped, isView: command.isView } } : one,
+  );
+  const containers = { ...edits.containers, put: [...kept, ...sources] };
   return { change: { ...step(state), ...edits, containers }, result: undefined };
 }
 

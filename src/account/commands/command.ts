@@ -118,6 +118,7 @@ export type Command =
   | { readonly kind: 'truncateContainer'; readonly rid: string; readonly timeMs: number }
   | {
       readonly kind: 'deleteContainer';
+      readonly isView?: true;
       readonly rid: string;
       readonly ifMatch?: string | undefined;
       /** With a time, a MongoDB collection is kept for its change streams; see dropped-containers.ts. */

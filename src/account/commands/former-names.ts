@@ -214,6 +214,7 @@ function purge(
       untilMs,
       ...(at === formerNames.length - 1 && awaited.length === 0 && { writes }),
       ...(lastTime !== undefined && { lastTime }),
+      ...(dropped?.isView && { isView: dropped.isView }),
     })),
   );
   const known = [...(state.purged?.names ?? []), ...added].sort((a, b) => a.untilMs - b.untilMs);

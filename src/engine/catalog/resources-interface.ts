@@ -45,8 +45,8 @@ export interface Resources {
   renameContainer(rid: string, id: string, deletedRids: readonly string[], filledBy?: string): Promise<void>;
   /** Replaces a container by an empty one with a new rid. */
   truncateContainer(path: ContainerPath): Promise<void>;
-  /** A MongoDB collection is kept a while for its change streams, unless it `isUnwatched`. */
-  deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched?: boolean): Promise<void>;
+  /** A MongoDB collection or view is kept a while for its change streams. Few of them report a view. */
+  deleteContainer(path: ContainerPath, ifMatch?: string, isView?: boolean): Promise<void>;
   /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */
   keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];

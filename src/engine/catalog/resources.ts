@@ -11,6 +11,7 @@ import {
   demandProvisioned,
   demandWriteRole,
   isHiddenDatabase,
+  keepsDroppedViews,
   rangeById,
   rangesOf,
   secondaryIndexFields,
@@ -267,10 +268,11 @@ class AccountResources implements Resources {
     await this.#execute({ kind: 'truncateContainer', rid, timeMs: this.#runtime.nowMs() });
   }
 
-  async deleteContainer(path: ContainerPath, ifMatch?: string, isUnwatched = false): Promise<void> {
+  async deleteContainer(path: ContainerPath, ifMatch?: string, isView = false): Promise<void> {
     const { rid, definition } = this.#containers.container(path);
-    const timeMs = isUnwatched ? undefined : this.#runtime.nowMs();
-    await this.#execute({ kind: 'deleteContainer', rid, ifMatch, timeMs }, definition.model);
+    const timeMs = isView && !keepsDroppedViews(this.#state) ? undefined : this.#runtime.nowMs();
+    const command = { kind: 'deleteContainer', rid, ifMatch, timeMs, ...(isView && { isView }) } as const;
+    await this.#execute(command, definition.model);
   }
 
   keepDropped(containerRid: string): Promise<void> {
@@ -300,7 +302,7 @@ class AccountResources implements Resources {
   }
 
   usage(path: ContainerPath, rangeId?: string): ContainerUsage {
-    const { record } = this.#containers.owner(path);
+    const { record, indexer } = this.#containers.owner(path);
     let itemCount = 0;
     let itemBytes = 0;
     let indexPercent = 100;
@@ -308,7 +310,9 @@ class AccountResources implements Resources {
     for (const partition of this.#partitions.servingOf({ ...record, partitions })) {
       itemCount += partition.applied.usage.itemCount;
       itemBytes += partition.applied.usage.itemBytes;
-      indexPercent = Math.min(indexPercent, conversionPercent(partition));
+      // A partition gets its indexer shortly after the region has learned of a new definition.
+      const isCurrent = partition.indexes.indexer.rules === indexer.rules;
+      indexPercent = Math.min(indexPercent, isCurrent ? conversionPercent(partition) : 0);
     }
     return { itemCount, itemBytes, indexPercent };
   }

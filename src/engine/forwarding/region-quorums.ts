@@ -20,7 +20,8 @@ import { type Origin, withoutLanes } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { type Runtime, sleep, waitUntil } from '../../runtime/index.ts';
 import type { Engine } from '../engine.ts';
-import type { Place, Position } from '../links/questions.ts';
+import type { ForwardedRequest, Outcome, Place, Position } from '../links/questions.ts';
+import type { ContainerPath } from '../messages.ts';
 import { recordsAt } from './positions.ts';
 import { type RegionShards, unlessRefused } from './region-shards.ts';
 import { RegionVectors } from './region-vectors.ts';
@@ -41,6 +42,12 @@ export interface Quorum {
   readonly timeoutMs?: number;
 }
 
+/** Asks how much of a container's indexes a region has built, as they are defined from `revision` on. */
+export interface IndexQuestion {
+  readonly path: ContainerPath;
+  readonly revision: number;
+}
+
 /** Too few regions are reachable (`ServiceUnavailable`), or have answered in time (`RequestTimeout`). */
 export class QuorumError extends DatabaseError {
   /** Both count this region too. */
@@ -59,6 +66,8 @@ type Attempt = (region: RegionRecord, attempts: number) => Promise<boolean>;
 /** The name under which regions answer an exchange, and the cluster version that has introduced it. */
 export const QUORUM_API = 'quorum';
 const EXCHANGE_VERSION = 4;
+/** The name under which regions answer an `IndexQuestion`. */
+export const INDEXES_API = 'indexes';
 const RETRY_MS_MIN = 2;
 const RETRY_MS_MAX = 250;
 const TAKEOVER_POLL_MS = 20;
@@ -90,6 +99,26 @@ export class RegionQuorums {
    */
   async confirm(quorum: Quorum, written: readonly Position[] = []): Promise<void> {
     await this.#spread(quorum, this.#othersOf(quorum), [...(await this.#positionsOf(quorum)), ...written]);
+  }
+
+  /**
+   * Whether, within the time, the other regions of a quorum have built the indexes that the container has
+   * here. `onPercent` gets each answer.
+   */
+  async haveIndexes(
+    path: ContainerPath,
+    terms: Omit<Quorum, 'places'>,
+    onPercent: (region: string, percent: number) => void,
+  ): Promise<boolean> {
+    const quorum = { ...terms, places: [{ path }] };
+    const message: IndexQuestion = { path, revision: this.#options.engine.account.revision };
+    const hasBuilt: Attempt = async ({ name }, attempts) => {
+      const outcome = await this.#ask(name, { api: INDEXES_API, message, after: [] }, attempts);
+      if (outcome === undefined || !('answer' in outcome)) return false;
+      onPercent(name, outcome.answer as number);
+      return outcome.answer === 100;
+    };
+    return (await this.#gather(quorum, this.#othersOf(quorum), hasBuilt, Infinity)) >= quorum.size;
   }
 
   async #spread(quorum: Quorum, others: readonly RegionRecord[], after: readonly Position[]): Promise<void> {
@@ -242,27 +271,31 @@ export class RegionQuorums {
     return this.#isWhole(theirs, quorum) ? theirs : undefined;
   }
 
-  /** Each attempt takes another shard's link, so that only the shards with the data must be running. */
   async #exchange(
     region: string,
     places: readonly Place[],
     after: readonly Position[],
     attempts: number,
   ): Promise<readonly Position[] | undefined> {
-    const { engine, shards } = this.#options;
-    if (clusterVersionOf(engine.account) < EXCHANGE_VERSION)
+    if (clusterVersionOf(this.#options.engine.account) < EXCHANGE_VERSION)
       return this.#poll(region, places).catch(unlessRefused);
+    return (await this.#ask(region, { api: QUORUM_API, message: places, after }, attempts))?.positions;
+  }
+
+  /** Each attempt takes another shard's link, so that only the shards with the data must be running. */
+  async #ask(
+    region: string,
+    request: Pick<ForwardedRequest, 'api' | 'message' | 'after'>,
+    attempts: number,
+  ): Promise<Outcome | undefined> {
+    const { engine, shards } = this.#options;
     const links = this.#linksTo(region);
     const shard = links[attempts % links.length];
     if (shard === undefined) return undefined;
     const { revision } = engine.account;
-    const outcome = await shards
-      .forward(
-        { region, shard },
-        { kind: 'request', api: QUORUM_API, message: places, subject: undefined, after, revision },
-      )
+    return shards
+      .forward({ region, shard }, { kind: 'request', subject: undefined, revision, ...request })
       .catch(unlessRefused);
-    return outcome?.positions;
   }
 
   /** At cluster version 3, a region tells its positions only in the session token of a read. */

@@ -42,7 +42,7 @@ import type { ContainerPath } from '../messages.ts';
 import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { lacksWrites, notApplied } from './positions.ts';
-import { QUORUM_API, RegionQuorums } from './region-quorums.ts';
+import { INDEXES_API, type IndexQuestion, QUORUM_API, RegionQuorums } from './region-quorums.ts';
 import { RegionShards, unlessMissing, unlessRefused } from './region-shards.ts';
 
 interface RequestForwarderOptions {
@@ -129,6 +129,10 @@ export class RequestForwarder {
     this.#shards = new RegionShards(runtime, engine, own);
     this.quorums = new RegionQuorums({ runtime, engine, shards: this.#shards, ...own.inbox });
     this.listen(QUORUM_API, async (places: readonly Place[]) => ({ answer: undefined, places }));
+    this.listen(INDEXES_API, async ({ path, revision }: IndexQuestion) => ({
+      answer: engine.account.revision < revision ? 0 : (await engine.resources.usage(path)).indexPercent,
+      places: [],
+    }));
   }
 
   /** Whether any database or container has a home, or is about to get one. */

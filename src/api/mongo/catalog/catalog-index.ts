@@ -25,7 +25,7 @@ interface Tables {
   readonly byRid: Map<string, Collection>;
   readonly byDatabase: Map<string, Map<string, Collection>>;
   /**
-   * Dropped collections, by rid. They are in neither table above, and keep the paths from before their drop.
+   * Dropped collections and views, by rid. They are in neither table above, and keep their last paths.
    */
   readonly dropped: Map<string, Collection>;
   /** Collections created by a transaction whose outcome is not yet recorded in the catalog. */
@@ -111,7 +111,7 @@ function put(tables: Tables, collection: Collection | undefined): void {
   if (collection === undefined) return;
   const { record, path } = collection;
   if (record.dropped !== undefined) {
-    if (collection.view === undefined) tables.dropped.set(record.rid, collection);
+    tables.dropped.set(record.rid, collection);
     return;
   }
   tables.byRid.set(record.rid, collection);

@@ -321,8 +321,8 @@ export class Catalog {
   }
 
   /**
-   * Dropped collections that are retained for change streams, by rid. They keep the paths from before their
-   * drop.
+   * Dropped collections and views that are retained for change streams, by rid. They keep the paths from
+   * before their drop.
    */
   get dropped(): ReadonlyMap<string, Collection> {
     return this.#parts.index.tables.dropped;
@@ -347,7 +347,7 @@ export class Catalog {
   async dropDatabase(id: string): Promise<void> {
     await this.#vacateDatabase(id);
     const { resources } = this.#engine;
-    // Views go first, because the directory would keep them for change streams.
+    // Views go first, because the directory would take them for collections.
     for (const one of this.listAll(id)) if (one.view !== undefined) await this.drop(one);
     const isOneStep = databaseOf(this.#engine, id)?.model?.api === 'mongo';
     if (isOneStep && (await succeeds(resources.dropMongoDatabase(id), 'NotFound', 'PreconditionFailed')))

@@ -104,9 +104,19 @@ export function recordsImages({ history, options }: Collection, atMs: number): b
 }
 
 /** The description of a `create` event: the options before any `modify`. */
-export function creationOf({ history, options }: Collection): Doc {
+export function creationOf({ history, options, view }: Collection): Doc {
   const first = history.find(({ before }) => before)?.before?.get('collectionOptions') as Doc | undefined;
   const description = new Map(first ?? options);
   description.delete('uuid');
-  return options.has('clusteredIndex') ? description : description.set('idIndex', ID_INDEX.spec);
+  return view || options.has('clusteredIndex') ? description : description.set('idIndex', ID_INDEX.spec);
+}
+
+/** A change of a view as its event shows it: with the whole new definition, and without the old one. */
+export function asChangeOfView({ before, ...change }: DefinitionChange): DefinitionChange {
+  const description = new Map([
+    ...((before?.get('collectionOptions') as Doc | undefined) ?? []),
+    ...change.description,
+  ]);
+  description.delete('uuid');
+  return { ...change, description };
 }

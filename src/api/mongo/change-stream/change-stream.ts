@@ -6,14 +6,14 @@
  * drop or a rename is called an ending: it ends a name, and is delivered only after the writes that any
  * region made under that name.
  */
-import type { FormerName } from '../../../account/index.ts';
+import { type FormerName, keepsDroppedViews } from '../../../account/index.ts';
 import type { HybridTime } from '../../../causality/index.ts';
 import { isOverload } from '../../../engine/index.ts';
 import { sleep } from '../../../runtime/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { DefinitionChange } from '../catalog/definition-change.ts';
-import { historyOf } from '../catalog/definition-history.ts';
+import { asChangeOfView, historyOf } from '../catalog/definition-history.ts';
 import { collectionNameOf } from '../catalog/namespace.ts';
 import { isEngineError } from '../error-reply.ts';
 import { Fields } from '../fields.ts';
@@ -86,12 +86,13 @@ export async function openChangeStream(
   const after =
     options.choice('fullDocument', ['default', 'updateLookup', 'whenAvailable', 'required']) ?? 'default';
   const before = options.choice('fullDocumentBeforeChange', ['off', 'whenAvailable', 'required']) ?? 'off';
+  const isExpanded = options.flag('showExpandedEvents');
   const watched = {
     database: options.flag('allChangesForCluster') ? undefined : database,
     name: container && collectionNameOf(container),
+    hasViews: isExpanded && container === undefined && keepsDroppedViews(operation.services.engine.account),
   };
   const start = await startOf(operation, watched, stages.options);
-  const isExpanded = options.flag('showExpandedEvents');
   const shown = { after, before, isExpanded };
   const stream = new ChangeStream(operation, { ...watched, shown, stages }, start);
   await stream.shortenTokens();
@@ -129,8 +130,7 @@ class ChangeStream implements CursorSource {
     this.#key = key;
     this.#writeKey = key;
     this.#owesInvalidate = isEnding === true;
-    const { database, name, shown } = options;
-    this.#feeds = new WatchedFeeds(operation, { database, name, isExpanded: shown.isExpanded }, position);
+    this.#feeds = new WatchedFeeds(operation, { ...options, isExpanded: options.shown.isExpanded }, position);
     if (!this.#owesInvalidate) this.#feeds.follow(this.#round + 1);
     operation.services.catalog.streams.add(this.#feeds.needs);
   }
@@ -304,7 +304,8 @@ class ChangeStream implements CursorSource {
     const { collection } = feed;
     const name = pending.kind === 'write' ? feed.nameOf(pending.row) : feed.name;
     const { database = feed.database, name: watched, shown } = this.#options;
-    const subject = { database, name, uuid: shown.isExpanded ? collection?.uuid : undefined };
+    const isView = collection?.view !== undefined;
+    const subject = { database, name, uuid: shown.isExpanded && !isView ? collection?.uuid : undefined };
     // The collection may have got the watched name only after this change.
     const isWatched = watched === undefined || (watched === name && watched === feed.name);
     feed.deliver(pending);
@@ -318,7 +319,7 @@ class ChangeStream implements CursorSource {
       );
     }
     // A rename is dated by the end of its old name, which orders it among the other events.
-    const change = { ...pending.change, timeMs: pending.timeMs };
+    const change = { ...(isView ? asChangeOfView(pending.change) : pending.change), timeMs: pending.timeMs };
     if (change.type === 'drop') {
       this.#feeds.remove(feed.rid);
       const { catalog } = this.#operation.services;

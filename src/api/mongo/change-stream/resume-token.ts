@@ -38,6 +38,8 @@ export interface Watched {
   readonly database: string | undefined;
   /** Set for a stream on one collection, which ends when that collection is dropped or renamed. */
   readonly name: string | undefined;
+  /** Whether the stream also reports the definitions of views. A token does not record it. */
+  readonly hasViews?: boolean | undefined;
 }
 
 /**

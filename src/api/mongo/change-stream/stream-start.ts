@@ -1,3 +1,4 @@
+import type { PurgedName } from '../../../account/index.ts';
 import { NARROW_RANGES_MAX } from '../../../engine/index.ts';
 import { type Doc, MongoError, Timestamp } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -26,8 +27,26 @@ export async function inGroups<T>(all: readonly T[], read: (one: T) => Promise<v
     await settleAll(all.slice(at, at + READS_AT_ONCE).map(read));
 }
 
-export function collectionsOf({ catalog }: Services, { database, name }: Watched): Collection[] {
-  return catalog.list(database).filter((one) => (name ?? one.name) === one.name);
+/** Whether a stream reports on things of this kind. */
+export const isReported = ({ hasViews }: Watched, { view }: Collection): boolean =>
+  !view || hasViews === true;
+
+export function collectionsOf({ catalog }: Services, watched: Watched): Collection[] {
+  const { database, name } = watched;
+  return catalog
+    .listAll(database)
+    .filter((one) => (name ?? one.name) === one.name && isReported(watched, one));
+}
+
+/** The collections of the watched database, whatever their names, and all dropped ones. */
+export function presentAndDropped({ catalog }: Services, watched: Watched): Collection[] {
+  return [...catalog.listAll(watched.database), ...catalog.dropped.values()].filter((one) =>
+    isReported(watched, one),
+  );
+}
+
+export function purgedNamesOf({ engine }: Services, { hasViews }: Watched): PurgedName[] {
+  return (engine.account.purged?.names ?? []).filter(({ isView }) => !isView || hasViews);
 }
 
 export async function startOf(operation: Operation, watched: Watched, options: Fields): Promise<StreamStart> {
@@ -111,11 +130,11 @@ function nameAt({ path, record, name }: Collection, position: StreamPosition): W
 }
 
 /** The collections that a stream follows from a position, with those that were dropped later. */
-function followed({ catalog }: Services, watched: Watched, position: StreamPosition): Collection[] {
-  const isLater = ({ record }: Collection) =>
-    (record.formerNames?.at(-1)?.untilMs ?? 0) > knownMsOf(position);
-  const found = [...catalog.list(watched.database), ...[...catalog.dropped.values()].filter(isLater)].filter(
-    (one) => contains(watched, nameAt(one, position)),
+function followed(services: Services, watched: Watched, position: StreamPosition): Collection[] {
+  const isOver = ({ record }: Collection) =>
+    record.dropped !== undefined && (record.formerNames?.at(-1)?.untilMs ?? 0) <= knownMsOf(position);
+  const found = presentAndDropped(services, watched).filter(
+    (one) => !isOver(one) && contains(watched, nameAt(one, position)),
   );
   if (watched.name === undefined) return found;
   // Of several collections that have had the name in turn, the stream begins with the first.
@@ -135,8 +154,16 @@ function resumed(services: Services, watched: Watched, token: DecodedToken): Str
     position.droppedMs = Math.min(knownMsOf(position), unixMsOfKey(head.key) - (isAfter ? 0 : 1));
   }
   if (!isAround) narrow(services, watched, position);
+  if (!watched.hasViews) forgetViews(services, position);
   placeUnlisted(services, watched, token);
   return { position, key: head.key, isEnding: head.mark === 'ending' && isWithin && isAround };
+}
+
+/** For a stream without expanded events, whose token may come from one with them. */
+function forgetViews({ catalog, engine }: Services, { collections }: StreamPosition): void {
+  for (const { rid, isView } of engine.account.purged?.names ?? []) if (isView) collections.delete(rid);
+  for (const rid of collections.keys())
+    if ((catalog.byRid(rid) ?? catalog.dropped.get(rid))?.view !== undefined) collections.delete(rid);
 }
 
 /** Removes the collections that the stream does not watch from a position. */
@@ -163,7 +190,7 @@ function placeUnlisted(services: Services, watched: Watched, token: DecodedToken
   if (watched.name !== undefined && listed.size > 0) return;
   const floorKey = floorTime === undefined ? undefined : firstKeyAt(floorTime);
   const startOf = (name: Watched) => (contains(head.watched, name) ? floorKey : head.key);
-  for (const name of services.engine.account.purged?.names ?? []) {
+  for (const name of purgedNamesOf(services, watched)) {
     const { rid, database, id, untilMs, writes, lastTime } = name;
     const own = { database, name: collectionNameOf(id) };
     if (untilMs <= knownMsOf(position) || listed.has(rid) || !contains(watched, own)) continue;
@@ -174,8 +201,9 @@ function placeUnlisted(services: Services, watched: Watched, token: DecodedToken
   }
   for (const collection of followed(services, watched, position)) {
     const { rid } = collection.record;
-    const start = listed.has(rid) ? undefined : startOf(nameAt(collection, position));
-    if (start === undefined) continue;
+    // The token's stream may have reported no views.
+    const start = collection.view ? head.key : startOf(nameAt(collection, position));
+    if (start === undefined || listed.has(rid)) continue;
     updatePosition(position, rid, { startKey: start });
     const reportedMs = unixMsOfKey(head.key) - 1;
     if (collection.createdMs <= reportedMs)

@@ -14,7 +14,14 @@ import { CollectionFeed } from './collection-feed.ts';
 import { timestampOfKey } from './event-key.ts';
 import type { Watched } from './resume-token.ts';
 import type { StreamPosition } from './stream-position.ts';
-import { collectionsOf, foreignToken, knownMsOf } from './stream-start.ts';
+import {
+  collectionsOf,
+  foreignToken,
+  isReported,
+  knownMsOf,
+  presentAndDropped,
+  purgedNamesOf,
+} from './stream-start.ts';
 
 interface WatchOptions extends Watched {
   /** Whether the stream shows expanded events. */
@@ -51,7 +58,7 @@ export class WatchedFeeds {
   readonly needs = (dropped: Collection): boolean => {
     const feed = this.#feeds.get(dropped.record.rid);
     return feed === undefined
-      ? this.#isOpenToOthers && this.#missedEndOf(dropped) < Infinity
+      ? this.#isOpenToOthers && isReported(this.#options, dropped) && this.#missedEndOf(dropped) < Infinity
       : !feed.isExhausted;
   };
 
@@ -151,12 +158,14 @@ export class WatchedFeeds {
 
   /** The collections that have lost a watched name since the stream's position, in that order. */
   #missedCollections(): Collection[] {
-    const { catalog, engine } = this.#operation.services;
-    const { names = [], forgottenMs = 0 } = engine.account.purged ?? {};
-    const purged = names.find((one) => this.#isMissed(one.database, one) && !this.#feeds.has(one.rid));
+    const { services } = this.#operation;
+    const { forgottenMs = 0 } = services.engine.account.purged ?? {};
+    const purged = purgedNamesOf(services, this.#options).find(
+      (one) => this.#isMissed(one.database, one) && !this.#feeds.has(one.rid),
+    );
     if (purged !== undefined || forgottenMs > this.#knownMs)
       throw historyLost(purged && collectionNameOf(purged.id));
-    return [...catalog.list(this.#options.database), ...catalog.dropped.values()]
+    return presentAndDropped(services, this.#options)
       .filter((one) => this.#missedEndOf(one) < Infinity)
       .sort((a, b) => this.#missedEndOf(a) - this.#missedEndOf(b));
   }

@@ -80,7 +80,7 @@ async function updateCollection(operation: Operation): Promise<Doc> {
   const { path, record } = operation.services.catalog.require(namespaceOf(operation));
   const indexes = operation.documents('indexes')?.map(parseIndex);
   await updateThroughput(operation, record.rid);
-  if (indexes !== undefined) await buildIndexes(operation, path, indexes, DEFAULT_SCHEMA.indexes);
+  if (indexes !== undefined) await buildIndexes(operation, path, indexes, { base: DEFAULT_SCHEMA.indexes });
   return doc({});
 }
 

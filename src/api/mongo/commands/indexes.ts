@@ -1,8 +1,7 @@
 /** Creating, changing, listing and dropping indexes. */
-import { servingRegions } from '../../../account/index.ts';
-import { waitUntil } from '../../../runtime/index.ts';
 import { type Doc, doc, fail, keyOf, MongoError, show, type Value } from '../bson/index.ts';
 import { DEFAULT_SCHEMA, type Namespace } from '../catalog/collection.ts';
+import { awaitBuild, commitQuorumOf } from '../catalog/index-builds.ts';
 import {
   checkIdIndex,
   checkNewIndex,
@@ -23,21 +22,17 @@ import { sourceOf } from '../session/cursors.ts';
 import { asDuplicateKey } from '../write/duplicate-key.ts';
 import { checkStoredSearchKeys } from '../write/search-indexes.ts';
 
-const BUILD_POLL_MS = 10;
-/** A longer build continues in the background; queries scan until it ends. */
-const BUILD_WAIT_MS = 30_000;
-
 /**
- * Adds indexes to the collection, and waits for the build. If `base` is given, it replaces the existing
- * indexes.
+ * Adds indexes to the collection, and waits for the build in `regionCount` regions. If `base` is given, it
+ * replaces the existing indexes.
  */
 export async function buildIndexes(
   operation: Operation,
   path: Namespace,
   added: Index[],
-  base?: readonly Index[],
+  { base, regionCount = 1 }: { readonly base?: readonly Index[]; readonly regionCount?: number },
 ): Promise<void> {
-  const { catalog, engine, runtime } = operation.services;
+  const { catalog } = operation.services;
   try {
     await catalog.alter(path, ({ indexes, options }) => ({
       indexes: added.reduce(
@@ -48,22 +43,7 @@ export async function buildIndexes(
   } catch (error) {
     throw asDuplicateKey(error, { path, indexes: added });
   }
-  const isOver = async () =>
-    (await engine.resources.usage(path)).indexPercent >= 100 ||
-    runtime.nowMs() - operation.startedMs >= BUILD_WAIT_MS;
-  await waitUntil(runtime, isOver, { pollMs: BUILD_POLL_MS, afterSleep: () => operation.pause() });
-}
-
-/** Every region builds its own indexes, and the command waits for the build in this region only. */
-function checkCommitQuorum(operation: Operation): void {
-  const quorum = operation.value('commitQuorum');
-  const members = servingRegions(operation.services.engine.account).length;
-  const isMet =
-    typeof quorum === 'string'
-      ? members === 1 && ['majority', 'votingMembers'].includes(quorum)
-      : (operation.count('commitQuorum') ?? 1) <= 1;
-  if (!isMet)
-    throw new MongoError('UnsatisfiableCommitQuorum', 'A commitQuorum beyond one region is not supported');
+  await awaitBuild(operation, path, regionCount);
 }
 
 function requestedIndex(operation: Operation, given: Doc): Index {
@@ -76,7 +56,7 @@ function requestedIndex(operation: Operation, given: Doc): Index {
 }
 
 async function createIndexes(operation: Operation): Promise<Doc> {
-  checkCommitQuorum(operation);
+  const regionCount = commitQuorumOf(operation);
   const {
     namespace,
     services: { catalog },
@@ -92,7 +72,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
     indexes: added.reduce(withIndex, DEFAULT_SCHEMA.indexes),
   });
   try {
-    await buildIndexes(operation, namespace, added);
+    await buildIndexes(operation, namespace, added, { regionCount });
   } catch (error) {
     // After `killOp`, remove the new indexes, which also stops their build.
     const isNew = ({ name }: Index) =>
@@ -107,6 +87,7 @@ async function createIndexes(operation: Operation): Promise<Doc> {
     numIndexesBefore: before?.indexes.length ?? 1,
     numIndexesAfter: catalog.require(namespace).indexes.length,
     createdCollectionAutomatically: isIdle && before ? undefined : before === undefined,
+    commitQuorum: operation.value('commitQuorum') ?? undefined,
     note: isIdle ? 'all indexes already exist' : existing ? 'index already exists' : undefined,
   });
 }

@@ -23,7 +23,9 @@ test.each([
   [100, { insert: 'c', documents: [{}], writeConcern: { w: 4 } }],
   [79, { insert: 'c', documents: [{}], writeConcern: { w: 'coasts' } }],
   [40415, { insert: 'c', documents: [{}], writeConcern: { x: 1 } }],
-  [278, { createIndexes: 'c', indexes, commitQuorum: 'majority' }],
+  [278, { createIndexes: 'c', indexes, commitQuorum: 4 }],
+  [79, { createIndexes: 'c', indexes, commitQuorum: 'coasts' }],
+  [9, { createIndexes: 'c', indexes, commitQuorum: -1 }],
   [115, { find: 'sharded', allowPartialResults: true }],
   [14, { find: 'c', allowDiskUse: 'yes' }],
   [323, { dbStats: 1, apiVersion: '1', apiStrict: true }],
@@ -113,4 +115,24 @@ test('null is an _id like any other', async () => {
   expect(await find(a, null)).toEqual([{ _id: null, n: 2 }]);
   await expect(run({ insert: 'c', documents: [{ _id: null }] })).rejects.toMatchObject({ code: 11000 });
   expect((await run({ delete: 'c', deletes: [{ q: { _id: null }, limit: 0 }] })).n).toBe(1);
+});
+
+test('commitQuorum waits until that many regions have built the index', async () => {
+  await run({ insert: 'built', documents: Array.from({ length: 50 }, (_, a) => ({ a })) });
+  const create = (name, commitQuorum) =>
+    run({ createIndexes: 'built', indexes: [{ key: { [name]: 1 }, name }], commitQuorum, maxTimeMS: 4000 });
+  const percentIn = (name) =>
+    endpoint(name).engine.resources.usage({ database: 'mongo', container: 'built' }).indexPercent;
+  expect(await create('a', 'votingMembers')).toMatchObject({ commitQuorum: 'votingMembers' });
+  expect(['A', 'B', 'C'].map(percentIn)).toEqual([100, 100, 100]);
+  regions.isolate('C');
+  await create('b', 'majority');
+  expect(percentIn('B')).toBe(100);
+  await expect(create('c', 3)).rejects.toMatchObject({ code: 50 });
+  regions.heal();
+  await regions.run(5000);
+  const { resources } = endpoint('B').engine;
+  vi.spyOn(resources, 'usage').mockReturnValue({ itemCount: 50, itemBytes: 0, indexPercent: 99 });
+  await expect(create('c', 3)).rejects.toMatchObject({ code: 50 });
+  await create('c', 2);
 });

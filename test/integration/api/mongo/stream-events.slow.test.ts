@@ -276,3 +276,41 @@ test('with one write region, a closed stream that had read every write resumes t
   await single.regions.close();
   expect(firstBatch.map(brief)).toEqual(['drop a', 'invalidate']);
 });
+
+test('only expanded events report views', async () => {
+  const expanded = { showExpandedEvents: true };
+  await run({ create: 'c' });
+  await run({ create: 'old', viewOn: 'c' });
+  await run({ create: 'older', viewOn: 'c' });
+  const [read, readPlain] = [await watch(1, expanded), await watch(1)];
+  const pipeline = [{ $match: { a: 1 } }];
+  await run({ insert: 'c', documents: [{ _id: 1 }] });
+  await run({ create: 'v', viewOn: 'c', pipeline });
+  await run({ collMod: 'v', viewOn: 'c', pipeline: [] });
+  await run({ drop: 'v' });
+  await run({ drop: 'old' });
+  await run({ insert: 'c', documents: [{ _id: 2 }] });
+  await regions.run(2000);
+  const [events, plain] = [await read(), await readPlain()];
+  const all = ['insert c 1', 'create v', 'modify v', 'drop v', 'drop old', 'insert c 2'];
+  expect(events.map(brief)).toEqual(all);
+  expect(
+    events.slice(1, 4).map(({ _id, clusterTime, wallTime, ns, operationType, ...rest }) => rest),
+  ).toEqual([
+    { operationDescription: { viewOn: 'c', pipeline } },
+    { operationDescription: { viewOn: 'c', pipeline: [] } },
+    {},
+  ]);
+  expect(plain.map(brief)).toEqual(['insert c 1', 'insert c 2']);
+  await expectResumable(events, expanded);
+  const after = async ({ _id }, options) =>
+    (await (await watch(1, { ...options, resumeAfter: _id }))()).map(brief);
+  expect(await after(plain[0], expanded)).not.toContain('create older');
+  expect(await after(events[1])).toEqual(['insert c 2']);
+  // A stream that reports no views loses nothing when their records are deleted.
+  await regions.run(400_000);
+  expect(endpoint('A').engine.account.purged.names.filter(({ isView }) => isView)).toHaveLength(2);
+  expect(await after(plain[0])).toEqual(['insert c 2']);
+  expect(await after(events[1])).toEqual(['insert c 2']);
+  await expect(after(events[1], expanded)).rejects.toMatchObject({ code: 286 });
+});
