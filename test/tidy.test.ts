@@ -36,6 +36,7 @@ const ARROWS: Readonly<Record<string, readonly string[]>> = {
     'sql',
     'regex',
     'scan',
+    'script',
     'index',
     'resource',
     'causality',
@@ -104,10 +105,13 @@ const CLIENTS = [
   'cli/seeding-status.ts',
 ];
 
+/** Source text for the sandbox, whose clock and chance come from `runtime`. */
+const GUESTS = ['library', 'source', 'types'].map((name) => `api/mongo/javascript/guest-${name}.ts`);
+
 const BANNED: readonly Ban[] = [
   {
     text: /\b(Date\.now|performance\.now|process\.hrtime)\b|new Date\(\)/,
-    only: ['runtime', ...CLIENTS],
+    only: ['runtime', ...CLIENTS, ...GUESTS],
     use: 'Runtime.nowMs or monotonicMs',
   },
   {
@@ -117,7 +121,7 @@ const BANNED: readonly Ban[] = [
   },
   {
     text: /\bMath\.random\b|\b(randomUUID|randomBytes|randomInt|randomFill\w*|getRandomValues)\b/,
-    only: ['runtime'],
+    only: ['runtime', ...GUESTS],
     use: 'Runtime.random or uuid',
   },
   {
@@ -157,7 +161,7 @@ const BANNED: readonly Ban[] = [
   {
     text: /(?<![.\w])eval\(|\bnew Function\(|'node:vm'/,
     // The guard takes V8's `gc` from a new context, and runs no user's text.
-    only: ['runtime/process/memory-guard.ts'],
+    only: ['runtime/process/memory-guard.ts', ...GUESTS],
     use: 'the sandbox of src/script',
   },
   { text: /\bconsole\.\w+\(/, only: [], use: "the cli's Terminal, or a log function that is passed in" },

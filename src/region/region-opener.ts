@@ -207,6 +207,7 @@ export class RegionOpener {
       peerLagsMs: this.#options.peerLagsMs ?? (async () => [region.peerLagsMs()]),
       nodes: this.#options.apiNodes,
       shard: this.#options.directory.state.shard,
+      runner: this.#options.runner,
       spillFolder: this.#spillFolder,
       wireForms: region.wireForms,
       admits: this.#host.gate.admits,

@@ -227,9 +227,10 @@ var context = {
   getResponse: function () { return response; },
   abort: function (error) { fail(error); throw error; }
 };
+function isPure() { return input.kind === 'function' || input.kind === 'responder'; }
 function expose() {
   if (input.isStrict) global.console = { log: write };
-  if (input.kind === 'function') return;
+  if (isPure()) return;
   if (input.kind === 'trigger' && input.isStrict) restrictTrigger();
   global.getContext = function () { return context; };
   global.__ = collection;
@@ -319,10 +320,17 @@ function guarded(work) {
   try { work(); } catch (error) { fail(error); }
 }
 
+function respond(entry, question) {
+  if (question === undefined) return;
+  asked.push(stringify({ body: entry(question) }));
+  waiting.push({ callback: entry, settle: function (_, next) { respond(entry, next.resource); } });
+}
+
 function run() {
   expose();
   var entry = entryOf(input.source);
   var values = input.arguments;
+  if (input.kind === 'responder') return respond(entry, values[0]);
   if (input.kind !== 'function') {
     watch(entry.apply(undefined, values));
     return;
@@ -371,7 +379,7 @@ return {
   // The host passes a reason if a rejected promise has no handler. Until the end, the script may yet attach
   // one.
   report: function (reason) {
-    if (arguments.length > 0 && waiting.length === 0 && input.kind !== 'function') {
+    if (arguments.length > 0 && waiting.length === 0 && !isPure()) {
       fail(reason === undefined ? Error('A promise was rejected, and has no handler.') : reason);
     }
     // Nothing but an answer can wake it. To stop at a call that was not accepted is how long work is bounded.

@@ -1,5 +1,6 @@
 /**
- * The sandbox for users' JavaScript: stored procedures, triggers and user-defined functions.
+ * The sandbox for users' JavaScript: stored procedures, triggers, user-defined functions, and the functions
+ * in MongoDB's queries.
  *
  * A script is untrusted. It may loop forever, exhaust memory or tamper with its globals, and none of that may
  * harm the server or another script. So each run gets a fresh instance of QuickJS, compiled to WebAssembly,
@@ -12,6 +13,7 @@
  * provides the host.
  *
  * - `script-session.ts` drives the steps of one run, and `sandbox.ts` executes each in QuickJS.
+ * - `responder.ts` lets one run answer many short questions.
  * - `guest-*.ts` hold the API that scripts see, as source text.
  * - `script-pool.ts` runs scripts on threads, and `in-process-runner.ts` on the caller's, for the simulator.
  *
@@ -25,6 +27,7 @@
  * Read `script-run.ts` first for the contract, then `script-session.ts`.
  */
 export { createInProcessRunner } from './in-process-runner.ts';
+export { Responder } from './responder.ts';
 export { createScriptPool } from './script-pool.ts';
 export {
   type HostRequest,

@@ -2,7 +2,7 @@
  * Runs scripts on worker threads, so that one which computes for seconds delays only the scripts queued
  * behind it.
  *
- * User-defined functions have a pool of their own. A procedure keeps its thread while its query calls
+ * The functions of queries have a pool of their own. A procedure keeps its thread while its query calls
  * functions, so a shared pool could deadlock.
  */
 import { memoryCap } from '../base/index.ts';
@@ -59,7 +59,8 @@ export function createScriptPool(options: ScriptPoolOptions): ScriptRunner {
   const functions = new ScriptPool(options);
   const others = new ScriptPool(options);
   return {
-    run: (run, host) => (run.kind === 'function' ? functions : others).run(run, host),
+    run: (run, host) =>
+      (run.kind === 'function' || run.kind === 'responder' ? functions : others).run(run, host),
     close() {
       functions.close();
       others.close();

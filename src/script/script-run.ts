@@ -9,7 +9,12 @@ export type ScriptKind =
   /** Triggers: the context, with the request (and for post-triggers the response) of the write. */
   | 'trigger'
   /** User-defined functions in queries: JavaScript built-ins only. */
-  | 'function';
+  | 'function'
+  /**
+   * JavaScript built-ins only. The source answers its argument, hands the answer to the host as the `body` of
+   * a request, and then answers the `resource` of the host's result in the same way, until there is none.
+   */
+  | 'responder';
 
 export interface ScriptLimits {
   /** The limit on elapsed time from the first instruction, including waits for the database. */

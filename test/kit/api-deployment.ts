@@ -76,6 +76,7 @@ export async function openApiDeployment(
       forwarder: new RequestForwarder({ runtime: region.runtime, engine: region.engine, own: region.engine }),
       settings: options.settings,
       wireForms: region.wireForms,
+      runner: regions.runnerOf(region.name),
       silencesMs: () => region.silences(),
       apiAddressOf: (_api, name) => ({ port: 1 + regions.names.indexOf(name) }),
       ...options.context,

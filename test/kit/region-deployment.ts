@@ -364,6 +364,10 @@ export class RegionDeployment {
     this.#nodes.set(name, { ...this.#node(name), life });
   }
 
+  runnerOf(name: string): ScriptRunner {
+    return impatientRunner(this.#node(name).machine, this.#options);
+  }
+
   /** The region's machine loses power; what was synced is there at the next start. */
   crash(name: string): void {
     const { machine, log } = this.#node(name);

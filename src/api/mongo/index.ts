@@ -4,6 +4,7 @@
  * - `wire` frames messages, and `commands` holds the command table.
  * - `bson`, `match`, `update`, `projection`, `expression` and `pipeline` are the language, which needs no
  *   engine. Stages spill through `pipeline/sorter.ts` and `pipeline/spool.ts`.
+ * - `javascript` carries the calls of `$function`, `$accumulator` and `$where` to the sandbox of scripts.
  * - `catalog` derives a container's indexing policy and unique keys from the collection's indexes.
  * - `query` turns a filter into key ranges of sorted indexes (decision 136), or for wildcard, text and
  *   spatial indexes into the engine's filter. The `scan` returns a superset, which the compiled filter

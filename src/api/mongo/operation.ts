@@ -18,7 +18,7 @@ import type {
   RetryKey,
 } from '../../engine/index.ts';
 import type { CooperativeScheduler } from '../../runtime/index.ts';
-import type { ApiContext } from '../protocol/index.ts';
+import { type ApiContext, refusesStrictly } from '../protocol/index.ts';
 import type { Activity } from './activity.ts';
 import {
   type Doc,
@@ -26,6 +26,7 @@ import {
   type ObjectId,
   parseCollation,
   type Timestamp,
+  unsupported,
   type Value,
 } from './bson/index.ts';
 import type { Catalog } from './catalog/catalog.ts';
@@ -36,6 +37,7 @@ import type { Client } from './client.ts';
 import { type Context, Evaluator, evaluateLet } from './expression/index.ts';
 import { Fields } from './fields.ts';
 import { Interruption, interrupted } from './interruption.ts';
+import { ScriptCalls } from './javascript/script-calls.ts';
 import type { RegionNodes } from './nodes/region-nodes.ts';
 import type { Bookmark } from './query/bookmark.ts';
 import { ReadWork } from './query/read-work.ts';
@@ -241,6 +243,7 @@ export class Operation extends Fields {
   readonly budget: WorkBudget;
   readonly evaluator: Evaluator;
   #deadlineMs = 0;
+  #scripts: ScriptCalls | undefined;
   #let: { readonly collation: string | undefined; readonly variables: Doc } | undefined;
 
   constructor(services: Services, client: Client, body: Doc) {
@@ -365,6 +368,7 @@ export class Operation extends Fields {
       nowMs: this.bookmark?.start?.nowMs ?? this.startedMs,
       tally: this.work,
       evaluator: this.evaluator,
+      scripts: (operator) => (this.#scripts ??= this.#openScripts(operator, collection)),
       random: () => this.services.runtime.random(),
       clusterTime: timestampOf(this.services.clock.now, 0),
       newTimestamp: this.newTimestamp,
@@ -379,6 +383,18 @@ export class Operation extends Fields {
     const isKnown = this.#let !== undefined && this.#let.collation === collation;
     if (!isKnown) this.#let = { collation, variables: evaluateLet(this.document('let'), context) };
     return { ...context, variables: this.#let?.variables };
+  }
+
+  #openScripts(operator: string, collection: Collection | undefined): ScriptCalls {
+    const { runner, runtime } = this.services;
+    if (runner === undefined) throw unsupported(operator);
+    const reason = `The operator ${operator} is not supported by Azure`;
+    if (refusesStrictly(this.services, 'mongo', reason, collection?.path))
+      throw new MongoError('CommandNotSupported', `${reason}, so --strict refuses it`);
+    const onWork = (units: number): void => {
+      this.work.computed += units;
+    };
+    return new ScriptCalls({ runner, runtime, onWork, remainingMs: () => this.remainingMs });
   }
 
   /** Evaluates `let` in slices, so that `contextFor` need not. An error is left to that. */

@@ -4,6 +4,7 @@ import type { Json, JsonObject } from '../../base/index.ts';
 import type { ContainerPath, Engine, Position, RequestForwarder, Served } from '../../engine/index.ts';
 import type { SlowLog } from '../../monitor/index.ts';
 import type { AcceptConnection, HttpHandler, Runtime, SpillFolder } from '../../runtime/index.ts';
+import type { ScriptRunner } from '../../script/index.ts';
 import type { AccessControl } from './access.ts';
 import type { RequestFaults } from './request-faults.ts';
 
@@ -104,6 +105,8 @@ export interface ApiContext {
   readonly slowLog?: SlowLog | undefined;
   /** Absent: no injected fault strikes a request. */
   readonly faults?: RequestFaults | undefined;
+  /** Absent: no query may run JavaScript. */
+  readonly runner?: ScriptRunner | undefined;
   /** Absent: no query may use the disk. */
   readonly spillFolder?: SpillFolder | undefined;
   /** The memory at which a stage of a query spills to disk, in place of the API's own limit. */

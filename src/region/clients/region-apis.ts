@@ -55,6 +55,7 @@ export interface RegionApisOptions
     | 'warn'
     | 'slowLog'
     | 'faults'
+    | 'runner'
     | 'spillFolder'
     | 'stageBytesMax'
     | 'wireForms'
@@ -359,6 +360,7 @@ export class RegionApis {
       listsAllPeers: settings?.cassandraPeers,
       nodes: this.#options.nodes,
       forwarder: this.#options.forwarder,
+      runner: this.#options.runner,
       shard: this.#options.shard,
       onFault,
       warn: this.#options.warn,

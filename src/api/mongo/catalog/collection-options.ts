@@ -30,7 +30,7 @@ function refuseAny(operation: Operation, options: readonly string[], reason: str
 
 function commonOptions(operation: Operation): Doc {
   const validator = operation.document('validator');
-  compileFilter(validator ?? new Map(), operation.contextFor(undefined));
+  compileFilter(validator ?? new Map(), { ...operation.contextFor(undefined), isValidator: true });
   operation.nested('changeStreamPreAndPostImages')?.flag('enabled');
   return doc({
     validator,

@@ -45,6 +45,7 @@ export function checkPartialFilter(filter: Doc): void {
     else if (field === '$comment') continue;
     else if (field === '$expr')
       throw new MongoError('QueryFeatureNotAllowed', '$expr is not allowed in a partial index');
+    else if (field === '$where') throw new MongoError('BadValue', '$where is not allowed in this context');
     else if (field.startsWith('$') || !operatorsOf(condition).every(isAllowed))
       throw cannotCreateIndex(`Expression not supported in partial index: ${field}: ${show(condition)}`);
   }

@@ -32,6 +32,11 @@ import {
 export interface Accumulator {
   add(value: MaybeValue): void;
   result(): Value;
+  /**
+   * Only for one that computes in the sandbox. Await it after each `add`, and with `isLast` once before
+   * `result`.
+   */
+  settle?(isLast: boolean): Promise<void> | undefined;
 }
 
 /** What an accumulator needs from the stage that runs it. */

@@ -34,6 +34,7 @@ import {
   type Scope,
 } from './operator.ts';
 import { REGEX_OPERATORS } from './regex.ts';
+import { SCRIPT_OPERATORS } from './script-operators.ts';
 import { SET_OPERATORS } from './set-operators.ts';
 import { STRING_OPERATORS } from './string-operators.ts';
 
@@ -48,8 +49,9 @@ const OPERATORS: Operators = {
   ...DATE_OPERATORS,
   ...TYPE_OPERATORS,
   ...FOLD_OPERATORS,
+  ...SCRIPT_OPERATORS,
 };
-const REFUSED = new Set(['$function', '$accumulator', '$toHashedIndexKey']);
+const REFUSED = new Set(['$toHashedIndexKey']);
 
 const WORK_PER_BYTE = 0.5;
 const ELEMENT_WORK = 8;

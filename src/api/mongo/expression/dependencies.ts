@@ -11,6 +11,8 @@ function mentions(spec: MaybeValue, isWanted: (text: string) => boolean): boolea
 export const isRandom = (spec: MaybeValue): boolean =>
   mentions(spec, (text) => text === '$rand' || text === '$sample' || text === '$sampleRate');
 
+export const callsScript = (spec: MaybeValue): boolean => mentions(spec, (text) => text === '$function');
+
 /** Whether it may read one of the variables. Every field path reads `CURRENT`. */
 export const readsVariable = (spec: MaybeValue, names: readonly string[]): boolean =>
   names.includes('CURRENT') ||

@@ -6,7 +6,7 @@
  * the stack answers every call up to the place where it stopped. No operator runs twice.
  */
 import { type Steps, WORK_PER_TURN } from '../../../base/index.ts';
-import { type Doc, fail, type MaybeValue } from '../bson/index.ts';
+import { type Doc, fail, type MaybeValue, unsupported } from '../bson/index.ts';
 
 export type Expression = (root: Doc) => MaybeValue;
 
@@ -46,6 +46,8 @@ export class Evaluation {
   static running: Evaluation | undefined;
   /** The work of the latest slice. */
   work = 0;
+  /** Set if the evaluation is suspended in `awaited`. Call it, and resume once it has ended. */
+  wait: (() => Promise<void>) | undefined;
   #workMax = Infinity;
   #openWork = 0;
   readonly #stack: unknown[] = [];
@@ -68,6 +70,7 @@ export class Evaluation {
   /** Starts or resumes the evaluation, for about `workMax`. */
   resume(workMax: number): MaybeValue | typeof SUSPENDED {
     this.work = 0;
+    this.wait = undefined;
     this.#height = 0;
     this.#workMax = workMax;
     Evaluation.running = this;
@@ -162,6 +165,28 @@ export class Evaluation {
       const step = started.next();
       if (step.done) return step.value;
     }
+  }
+
+  /** The result of a script. `start` is called only if the evaluation's caller chooses to wait. */
+  awaited(start: () => Promise<MaybeValue>): MaybeValue {
+    return this.call(() => {
+      const kept = this.loop<(() => MaybeValue) | undefined>(undefined);
+      this.#resumeHeight = 0;
+      if (kept.result !== undefined) return kept.result();
+      if (this.#workMax === Infinity) throw unsupported('JavaScript in this place');
+      this.#resumeHeight = this.#height;
+      this.wait = async () => {
+        try {
+          const value = await start();
+          kept.result = () => value;
+        } catch (error) {
+          kept.result = () => {
+            throw error;
+          };
+        }
+      };
+      throw SUSPENSION;
+    }, this.#root);
   }
 
   #checkpoint(): void {

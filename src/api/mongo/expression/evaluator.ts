@@ -4,9 +4,10 @@
  * An *evaluation step* is synchronous code without side effects that evaluates expressions, such as the
  * projection of one document. If those take long, the step is aborted with `Deferred`. The evaluator finishes
  * the expression in slices and repeats the step, whose expressions then take their results from a journal.
+ * An expression that calls JavaScript is deferred in the same way, until the sandbox has answered.
  */
 import { finish, type Steps, WORK_PER_TURN, WORK_PER_UNIT, type WorkBudget } from '../../../base/index.ts';
-import type { Doc, MaybeValue, Value } from '../bson/index.ts';
+import { type Doc, type MaybeValue, unsupported, type Value } from '../bson/index.ts';
 import { Evaluation, type Expression, type Program, SUSPENDED } from './evaluation.ts';
 
 /** The work of expressions between two offers to yield. Most steps need far less. */
@@ -28,10 +29,33 @@ type Journal = Outcome[];
 export class Deferred extends Error {
   /** Evaluates the expression for about `workMax`. */
   readonly advance: (workMax: number) => boolean;
+  readonly evaluation: Pick<Evaluation, 'wait'>;
 
-  constructor(advance: Deferred['advance']) {
+  constructor(evaluation: Evaluation, advance: Deferred['advance']) {
     super('an expression is evaluated in slices');
+    this.evaluation = evaluation;
     this.advance = advance;
+  }
+}
+
+/**
+ * Aborts the body of a write, which cannot wait for a script. Await `finish`, which runs the step to its end,
+ * and then write again, with this error passed to `steps`. If the item is unchanged, that step need not wait.
+ */
+export class Postponed extends Error {
+  readonly #item: Buffer | undefined;
+  readonly #journal: Journal;
+  readonly finish: () => Promise<void>;
+
+  constructor(item: Buffer | undefined, journal: Journal, finish: Postponed['finish']) {
+    super('a write waits for a script');
+    this.#item = item;
+    this.#journal = journal;
+    this.finish = finish;
+  }
+
+  journalFor(item: Buffer | undefined): Journal {
+    return item === this.#item || (item && this.#item?.equals(item)) ? this.#journal : [];
   }
 }
 
@@ -107,6 +131,12 @@ export function passesInSteps(work: number, start: () => boolean | Steps<boolean
   return resumably(work, () => Evaluation.running?.finish(test) ?? finish(test));
 }
 
+/** The result of a script, for code that runs `resumably`. */
+export function awaited(start: () => Promise<MaybeValue>): MaybeValue {
+  if (Evaluation.running === undefined) throw unsupported('JavaScript in this place');
+  return Evaluation.running.awaited(start);
+}
+
 /** Returns `value`, or in a repeated step the one that its first attempt gave here. */
 export const keptAcrossAttempts = <T extends Value>(spec: Value, value: T): T => resumably(spec, () => value);
 
@@ -138,18 +168,32 @@ export class Evaluator {
     }
   }
 
-  /** A step as the body of a write, whose runner decides when to yield. */
-  *steps<Input, T>(step: (input: Input) => T, input: Input): Steps<T> {
-    const journal: Journal = [];
+  /** A step on a stored item as the body of a write, whose runner decides when to yield. @throws Postponed */
+  *steps<Item extends Buffer | undefined, T>(
+    step: (item: Item) => T,
+    item: Item,
+    earlier?: Postponed,
+  ): Steps<T> {
+    const journal = earlier?.journalFor(item) ?? [];
+    const attempt = () => this.attempt(step, item, journal);
     for (;;) {
       try {
-        return this.attempt(step, input, journal);
+        return attempt();
       } catch (error) {
         if (!(error instanceof Deferred)) throw error;
-        do yield;
-        while (!error.advance(WORK_PER_TURN));
+        do {
+          if (error.evaluation.wait !== undefined)
+            throw new Postponed(item, journal, () => this.#rehearse(attempt, error));
+          yield;
+        } while (!error.advance(WORK_PER_TURN));
       }
     }
+  }
+
+  /** An error of the step counts only if the next write meets it again. The turn throws after a timeout. */
+  async #rehearse(attempt: () => unknown, deferred: Deferred): Promise<void> {
+    await this.#repeat(attempt, deferred).catch(() => undefined);
+    await this.budget.turn();
   }
 
   /** The result of a step; undefined if its expressions take about as long as a commit of its own would. */
@@ -200,7 +244,7 @@ export class Evaluator {
     // A repeated step may take another branch.
     if (position < journal.length && journal[position]?.spec !== spec) journal.length = position;
     if (position === journal.length && !this.#advance(journal, spec, evaluation, this.#workLeft))
-      throw new Deferred((workMax) => this.#advance(journal, spec, evaluation, workMax));
+      throw new Deferred(evaluation, (workMax) => this.#advance(journal, spec, evaluation, workMax));
     const { value, error } = journal[position] as Outcome;
     if (error !== undefined) throw error;
     return value;
@@ -208,8 +252,11 @@ export class Evaluator {
 
   async #repeat<T>(attempt: () => T, first: Deferred): Promise<T> {
     for (let deferred = first; ;) {
-      do await this.budget.turn();
-      while (!deferred.advance(SLICE_WORK));
+      do {
+        const { wait } = deferred.evaluation;
+        if (wait !== undefined) await wait();
+        await this.budget.turn();
+      } while (!deferred.advance(SLICE_WORK));
       try {
         return attempt();
       } catch (error) {

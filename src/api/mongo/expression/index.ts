@@ -25,7 +25,7 @@ export {
 export { childOf, compileElementOrder, sliceOf } from './array-operators.ts';
 export { addUnits, UTC, unitOf } from './calendar.ts';
 export { compileExpression, compileLet, evaluateLet, isOperatorName } from './compile-expression.ts';
-export { isRandom, readsVariable } from './dependencies.ts';
+export { callsScript, isRandom, readsVariable } from './dependencies.ts';
 export {
   allPass,
   computedOnce,
@@ -36,6 +36,7 @@ export {
   indexWhere,
   inSteps,
   keptAcrossAttempts,
+  Postponed,
   passesInSteps,
   resumableSteps,
   resumably,
@@ -61,4 +62,5 @@ export {
   splitPath,
 } from './operator.ts';
 export { compileRegexTest, portableRegex } from './regex.ts';
+export { compileAccumulator, compileWhere } from './script-operators.ts';
 export { inheritScore, TEXT_SCORES } from './text-score.ts';

@@ -18,6 +18,7 @@ import {
   type Value,
   wholeNumber,
 } from '../bson/index.ts';
+import type { ScriptCalls } from '../javascript/script-calls.ts';
 import type { Evaluation, Expression } from './evaluation.ts';
 import type { Evaluator } from './evaluator.ts';
 import { operandCost } from './operator-cost.ts';
@@ -31,6 +32,10 @@ export interface Context {
   readonly tally?: { computed: number; readonly examined: number };
   /** Without it, expressions cannot yield. */
   readonly evaluator?: Evaluator | undefined;
+  /** What runs the JavaScript of the operator with that name. Without it, such operators are refused. */
+  readonly scripts?: ((operator: string) => ScriptCalls) | undefined;
+  /** Set while a collection's validator is checked. */
+  readonly isValidator?: boolean;
   readonly clusterTime?: Timestamp | undefined;
   /** The value of `$$USER_ROLES`. */
   readonly userRoles?: (() => Value[]) | undefined;

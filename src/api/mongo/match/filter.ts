@@ -13,13 +13,13 @@ import {
   MongoError,
   Regex,
   toNumber,
-  unsupported,
   type Value,
 } from '../bson/index.ts';
 import {
   allPass,
   type Context,
   compileExpression,
+  compileWhere,
   computedOnce,
   entryOf,
   mismatch,
@@ -87,7 +87,7 @@ const SEARCH_WORK = 16_384;
 const QUICK_WORK_MAX = 32 * CONDITION_WORK;
 /** `$all` searches an array once for each of this many members, and hashes it for more. */
 const SEARCHED_MEMBERS_MAX = 16;
-const OPEN_COST = /^\$(expr|regex|jsonSchema|bits)/;
+const OPEN_COST = /^\$(expr|where|regex|jsonSchema|bits)/;
 const NEAR = ['$near', '$nearSphere', '$geoNear'];
 
 /** Whether a part of a filter has an operator whose cost the number of conditions does not bound. */
@@ -100,7 +100,15 @@ function hasOpenCost(part: Value): boolean {
 
 /** Compiles a query filter. With `isNested`, operators that need a whole document are refused. */
 export function compileFilter(filter: Doc, context: Context, isNested = false): Matcher {
-  const compiler = new FilterCompiler(context, isNested);
+  return matcherOf(filter, context, new FilterCompiler(context, isNested));
+}
+
+/** For the filter of a command on a collection, such as `find` or `update`. Only that may have `$where`. */
+export function compileCommandFilter(filter: Doc, context: Context): Matcher {
+  return matcherOf(filter, context, new FilterCompiler(context, false, true));
+}
+
+function matcherOf(filter: Doc, context: Context, compiler: FilterCompiler): Matcher {
   const predicate = compiler.filter(filter);
   const { work } = compiler;
   const mayBeSlow = work > QUICK_WORK_MAX || hasOpenCost(filter);
@@ -206,20 +214,34 @@ class FilterCompiler {
   work = 0;
   readonly #context: Context;
   readonly #isNested: boolean;
+  readonly #allowsWhere: boolean;
+  #whereCount = 0;
 
-  constructor(context: Context, isNested: boolean) {
+  constructor(context: Context, isNested: boolean, allowsWhere = false) {
+    this.#allowsWhere = allowsWhere;
     this.#context = context;
     this.#isNested = isNested;
   }
 
   filter(filter: Doc): Predicate {
     return allOf(
-      [...filter].map(([name, operand]) =>
+      this.#scriptsLast(filter, ([name, operand]) =>
         /^\$(?!(ref|id|db)$)/.test(name)
           ? this.#pathless(name, operand)
           : this.#field(splitPath(name), operand),
       ),
     );
+  }
+
+  /** As in MongoDB, a `$where` sees only the documents that the other terms leave undecided. */
+  #scriptsLast<Term>(terms: Iterable<Term>, compile: (term: Term) => Predicate): Predicate[] {
+    const [plain, scripted]: [Predicate[], Predicate[]] = [[], []];
+    for (const term of terms) {
+      const countBefore = this.#whereCount;
+      const predicate = compile(term);
+      (this.#whereCount > countBefore ? scripted : plain).push(predicate);
+    }
+    return scripted.length === 0 ? plain : [...plain, ...scripted];
   }
 
   operators(parts: string[], operators: Doc): Predicate {
@@ -252,7 +274,8 @@ class FilterCompiler {
     const list = needArray(operand, name, 2);
     const prepared = this.#context.collation ? undefined : preparedBranches.get(list);
     this.work += prepared?.work ?? 0;
-    const branches = prepared?.branches ?? list.map((branch) => this.filter(needDoc(branch, name, 2)));
+    const branches =
+      prepared?.branches ?? this.#scriptsLast(list, (branch) => this.filter(needDoc(branch, name, 2)));
     if (branches.length === 0) fail('BadValue', '$and/$or/$nor must be a nonempty array');
     if (name === '$and' || (name === '$or' && branches.length === 1)) return allOf(branches);
     if (this.near !== nearBefore) fail('BadValue', `$near is not allowed inside ${name}`);
@@ -289,8 +312,12 @@ class FilterCompiler {
         if (!(rate >= 0 && rate <= 1)) mismatch(2, name, 'a number from 0 to 1', operand);
         return () => this.#context.random() < rate;
       }
-      case '$where':
-        throw unsupported(name);
+      case '$where': {
+        if (!this.#allowsWhere) fail('BadValue', '$where is not allowed in this context');
+        this.#whereCount++;
+        const test = compileWhere(operand, this.#context);
+        return (root) => test(root as Doc);
+      }
       default:
         return fail('BadValue', `unknown top level operator: ${name}`);
     }

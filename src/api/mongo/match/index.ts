@@ -1,5 +1,6 @@
 /** Query filters and sort orders. */
 export {
+  compileCommandFilter,
   compileElementTest,
   compileFilter,
   isValueCondition,

@@ -6,7 +6,6 @@ import {
   isNullish,
   type MaybeValue,
   toNumber,
-  unsupported,
   type Value,
 } from '../bson/index.ts';
 import {
@@ -15,6 +14,7 @@ import {
   type Accumulator,
   COUNTED_ACCUMULATORS,
   type Context,
+  compileAccumulator,
   compileExpression,
   type Expression,
   entryOf,
@@ -89,7 +89,8 @@ function windowFormOf(name: string, count: () => number, { collation }: Context)
 /** Compiles one accumulator, such as `$sum`, with its operand. */
 export function compileGroupField(name: string, spec: Value, context: Context): GroupField {
   if (/^\$(top|bottom)N?$/.test(name)) return topOrBottom(name, spec, context);
-  if (name === '$accumulator') throw unsupported(name);
+  if (name === '$accumulator')
+    return compileAccumulator(spec, context, (one) => compileExpression(one, context));
   if (name === '$count') {
     optionsOf(spec, name, '');
     return compileGroupField('$sum', 1, context);

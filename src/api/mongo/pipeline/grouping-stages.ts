@@ -103,7 +103,7 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
   const grouping = new Grouping(needDoc(output, name, 40244), context);
   async function* filled(sorter: Sorter): AsyncGenerator<Doc> {
     const size = Math.max(1, Math.round(sorter.count / count));
-    const resultOf = (group: Group, max: MaybeValue): Doc =>
+    const resultOf = (group: Group, max: MaybeValue) =>
       grouping.resultOf({ ...group, id: new Map(group.id as Doc).set('max', max as Value) });
     /**
      * With a granularity, `limit` is the rounded boundary of a full bucket, which takes all values below it.
@@ -126,7 +126,8 @@ const bucketAuto: StageBuilder = (spec, context, { name }) => {
           open = { group: grouping.start(doc({ min: boundary }), setting), length: 0 };
           made++;
         }
-        grouping.add(open.group, await context.evaluator.run(grouping.inputsOf, root));
+        const adding = grouping.add(open.group, await context.evaluator.run(grouping.inputsOf, root));
+        if (adding !== undefined) await adding;
         open.length++;
         last = key;
       }

@@ -28,6 +28,7 @@ export class Grouping {
   readonly #fields: GroupField[];
   readonly #context: PipelineContext;
   #hasExpressions = false;
+  #hasScripts = false;
 
   constructor(spec: Doc, context: PipelineContext) {
     this.#context = context;
@@ -41,6 +42,7 @@ export class Grouping {
       const [operator, operand] = stageParts(field);
       if (Array.isArray(operand)) fail(40237, `The ${operator} accumulator is a unary operator`);
       this.#hasExpressions ||= isDoc(operand);
+      this.#hasScripts ||= operator === '$accumulator';
       return compileGroupField(operator, operand, context);
     });
   }
@@ -52,11 +54,22 @@ export class Grouping {
   /** What each accumulator takes from a document. */
   readonly inputsOf = (root: Doc): MaybeValue[] => this.#fields.map((field) => field.input(root));
 
-  add({ accumulators }: Group, inputs: readonly MaybeValue[]): void {
-    for (let at = 0; at < inputs.length; at++) accumulators[at]?.add(inputs[at]);
+  /** If it returns a promise, the caller must await that. */
+  add(group: Group, inputs: readonly MaybeValue[]): Promise<void> | undefined {
+    for (let at = 0; at < inputs.length; at++) group.accumulators[at]?.add(inputs[at]);
+    return this.#hasScripts ? this.#settle(group, false) : undefined;
   }
 
-  resultOf({ id, accumulators }: Group): Doc {
+  /** Call it once for a group. */
+  resultOf(group: Group): Doc | Promise<Doc> {
+    return this.#hasScripts ? this.#settle(group, true).then(() => this.#built(group)) : this.#built(group);
+  }
+
+  async #settle({ accumulators }: Group, isLast: boolean): Promise<void> {
+    for (const accumulator of accumulators) await accumulator.settle?.(isLast);
+  }
+
+  #built({ id, accumulators }: Group): Doc {
     return accumulators.reduce(
       (result, accumulator, at) => result.set(this.#names[at] as string, accumulator.result()),
       doc({ _id: id }),
@@ -99,7 +112,8 @@ export class Grouping {
             group = this.start(id, setting);
             groups.set(key, group);
           }
-          this.add(group, inputs);
+          const adding = this.add(group, inputs);
+          if (adding !== undefined) await adding;
         }
       }
       yield* batched(this.#finished(groups, rest, setting, held), context);
@@ -130,7 +144,11 @@ export class Grouping {
           groups.delete(key);
           held.bytes = 0;
         }
-        for (const [at, name] of this.#names.entries()) open.group.accumulators[at]?.add(inputs.get(name));
+        const adding = this.add(
+          open.group,
+          this.#names.map((name) => inputs.get(name)),
+        );
+        if (adding !== undefined) await adding;
         if (held.bytes > MEMORY_BYTES_MAX)
           fail(
             'ExceededMemoryLimit',

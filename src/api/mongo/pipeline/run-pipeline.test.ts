@@ -209,7 +209,7 @@ test.each([
     [{ $set: { x: { $regexFindAll: { input: 'a'.repeat(1e5), regex: 'a*b|a' } } } }],
     51156,
   ],
-  ['JavaScript', [{ $match: { $where: 'true' } }], 115],
+  ['$where in a stage', [{ $match: { $where: 'true' } }], 2],
   ['an unknown stage', [{ constructor: 1 }], 40324],
   ['a failing facet', [{ $facet: { a: [{ $set: { x: { $size: '$n' } } }], b: [{ $count: 'n' }] } }], 17124],
 ])('refuses %s', async (_, stages, code) => {

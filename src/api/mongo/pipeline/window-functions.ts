@@ -188,6 +188,7 @@ function sliding<Input>(
 /** An accumulator of `$group`. */
 const accumulating: Builder = (spec, setting) => {
   const { name, context, window } = setting;
+  if (name === '$accumulator') fail('FailedToParse', `Unrecognized window function, ${name}`);
   const field = compileGroupField(name, spec, context);
   const [low = 'unbounded'] = [valueAtPath(window, ['documents']) ?? valueAtPath(window, ['range'])].flat();
   // A window that only grows need not keep its inputs. A percentile keeps them anyway.

@@ -60,7 +60,7 @@ async function profile(operation: Operation): Promise<Doc> {
   const filter =
     operation.value('filter') === 'unset' ? undefined : (operation.document('filter') ?? filterOf(was));
   // Called only for its check.
-  if (filter !== undefined) compileFilter(filter, operation.contextFor(undefined));
+  if (filter !== undefined) compileFilter(filter, { ...operation.contextFor(undefined), scripts: undefined });
   const settings = {
     // Any other level only asks for the settings.
     level: [0, 1, 2].includes(given) ? given : was.level,

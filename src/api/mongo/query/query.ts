@@ -18,7 +18,7 @@ import { type Doc, fromItem, fromProperties, MongoError } from '../bson/index.ts
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
 import type { Fields } from '../fields.ts';
-import { compileFilter, type Matcher } from '../match/index.ts';
+import { compileCommandFilter, compileFilter, type Matcher } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
 import type { Bookmark, ScanPlace } from './bookmark.ts';
 import { scannerOf } from './bulk-searches.ts';
@@ -92,7 +92,7 @@ export class Query {
     this.operation = operation;
     this.collection = collection;
     this.options = options;
-    const matcher = compileFilter(filter, context);
+    const matcher = (options.isOfCommand ? compileCommandFilter : compileFilter)(filter, context);
     this.plan = collection && new Plan(collection, options);
     const { confinesTo, within } = this.plan ?? {};
     this.matcher = confinesTo
@@ -487,6 +487,7 @@ export function queryOf(
   const sent = shape ? sentOptions(operation, collection, shape) : undefined;
   return new Query(operation, collection, {
     filter,
+    isOfCommand: true,
     context: operation.contextFor(collection, statement),
     hint: statement.value('hint'),
     min: statement.document('min'),

@@ -18,6 +18,7 @@ import {
 } from '../bson/index.ts';
 import {
   type Context,
+  callsScript,
   childOf,
   deferrable,
   isRandom,
@@ -65,7 +66,7 @@ export interface Updated {
   /** Set with `edits`. Only accounts with several write regions need the program. */
   readonly program?: () => UpdateProgram;
   /** In place of `program`, for a replacement or a pipeline that has changed nothing. */
-  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | 'rewrite';
+  readonly idleProgram?: (shardKey: string | undefined) => UpdateProgram | 'rewrite' | undefined;
 }
 
 export interface Creation {
@@ -171,6 +172,8 @@ function wholeUpdater(
 ): Updater {
   const kind = Array.isArray(update) ? 'pipeline' : 'replacement';
   const isDrawing = kind === 'pipeline' && isRandom(update);
+  // No region may call a script again, whose result could differ. An idle update then counts as the earlier.
+  const isReplayable = kind === 'replacement' || !callsScript(update);
   const plain = compile(context);
   const recording = (draws: number[]): Reshape =>
     compile({ ...context, random: () => draws[draws.push(context.random()) - 1] as number });
@@ -193,10 +196,10 @@ function wholeUpdater(
         isModified,
         edits: undefined,
         isUpdate,
-        idleProgram: (shardKey) =>
-          kind === 'replacement' && bsonSize(result, IDLE_BYTES_MAX) > IDLE_BYTES_MAX
-            ? 'rewrite'
-            : reshapeProgramOf(update, context, shardKey, draws),
+        idleProgram(shardKey) {
+          if (kind === 'replacement' && bsonSize(result, IDLE_BYTES_MAX) > IDLE_BYTES_MAX) return 'rewrite';
+          return isReplayable ? reshapeProgramOf(update, context, shardKey, draws) : undefined;
+        },
       };
     },
     upsert(filter, newId) {

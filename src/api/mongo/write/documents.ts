@@ -29,7 +29,7 @@ import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { collationOf } from '../catalog/sorted-definition.ts';
 import { timeOf } from '../catalog/time-series.ts';
 import { isEngineError } from '../error-reply.ts';
-import { deferrable } from '../expression/index.ts';
+import { deferrable, Postponed } from '../expression/index.ts';
 import { compileFilter, explainMismatch, type Matcher } from '../match/index.ts';
 import type { Modified, Operation } from '../operation.ts';
 import { PartialDocument } from '../update/index.ts';
@@ -221,19 +221,21 @@ function decisionSteps(
   body: Buffer | undefined,
   decoder: WriteDecoder | undefined,
   decide: (current: Doc | undefined) => Change,
+  earlier: Postponed | undefined,
 ): Steps<Change> {
-  if (body === undefined) return evaluator.steps(decide, undefined);
+  if (body === undefined) return evaluator.steps(decide, undefined, earlier);
   if (decoder?.isSlow(body) ?? body.length >= LARGE_TEXT_BYTES)
     return evaluator.steps(
       (row) => decide(deferrable('decoding', decoder?.steps(row) ?? fromItemSteps(row))),
       body,
+      earlier,
     );
   let current: Doc | undefined;
   const step = (row: Buffer): Change => {
     current ??= decoder?.decode(row) ?? fromItemText(row.toString());
     return decide(current);
   };
-  return evaluator.steps(step, body);
+  return evaluator.steps(step, body, earlier);
 }
 
 /** Options of `modifyDocument`. */
@@ -256,8 +258,10 @@ export async function modifyDocument(
   collection: Collection,
   key: DocumentKey,
   decide: (current: Doc | undefined) => Decision,
-  { retry, decoder, guard, findsHidden, isNew, row }: ModifyOptions = {},
+  options: ModifyOptions = {},
+  earlier?: Postponed,
 ): Promise<void> {
+  const { retry, decoder, guard, findsHidden, isNew, row } = options;
   const { transaction, services, budget } = operation;
   let written: Doc | undefined;
   const changeFor = (current: Doc | undefined): Change => {
@@ -272,11 +276,11 @@ export async function modifyDocument(
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
   function* modification(item: Buffer | undefined): Steps<Modified> {
-    return [yield* decisionSteps(operation, item, decoder, changeFor), written];
+    return [yield* decisionSteps(operation, item, decoder, changeFor, earlier), written];
   }
-  if (transaction !== undefined)
-    return transaction.modify(operation, { collection, key }, modification, isNew ? 'new' : row);
   try {
+    if (transaction !== undefined)
+      return await transaction.modify(operation, { collection, key }, modification, isNew ? 'new' : row);
     const place = operation.stamped(collection, collection.target(key, retry?.key));
     const target =
       retry?.claim === undefined && !findsHidden ? place : { ...place, claim: retry?.claim, findsHidden };
@@ -286,12 +290,16 @@ export async function modifyDocument(
       hasLogged = isLogged(change);
       return retry?.withResult(change, key.partitionKey, current, written) ?? change;
     };
-    const body = (item: Item | undefined) => decisionSteps(operation, item?.body, decoder, recordedChangeFor);
+    const body = (item: Item | undefined) =>
+      decisionSteps(operation, item?.body, decoder, recordedChangeFor, earlier);
     const head = await throughOverload(operation, () => services.engine.items.modify(target, body, budget));
     recordAttempt(operation, target, head);
     if (retry?.key.owesWitnesses && hasLogged)
       await retry.logWitnesses(collection, key.partitionKey, head.lastTime ?? 0);
   } catch (error) {
+    if (error instanceof Postponed)
+      return error.finish().then(() => modifyDocument(operation, collection, key, decide, options, error));
+    if (transaction !== undefined) throw error;
     // Another attempt has claimed the command, or the shard lost the claim in a leader change or a move.
     // Claim it again.
     if (retry?.claim !== undefined && isEngineError(error, 'RetryWith')) {

@@ -90,7 +90,6 @@ test('serverStatus and top count operations and bytes', async () => {
 test.each([
   ['setParameter', { setParameter: 1 }],
   ['mapReduce', { mapReduce: 'c' }],
-  ['$where', { find: 'c', filter: { $where: 'true' } }],
 ])('%s is refused by name', async (name, command) => {
   await expect(run(command)).rejects.toMatchObject({ code: 115, message: expect.stringContaining(name) });
 });

@@ -12,6 +12,8 @@ test.each([
   ['viewOn', { create: 'v', viewOn: 'c' }],
   ['capped', { create: 'c', capped: true, size: 1 }],
   ['timeseries', { create: 'c', timeseries: { timeField: 't' } }],
+  ['$where', { find: 'c', filter: { $where: 'true' } }],
+  ['$function', aggregate({ $set: { a: { $function: { body: 'return 1', args: [], lang: 'js' } } } })],
   ['tailable', { find: 'c', tailable: true }],
   ['$bitsAllSet', { delete: 'c', deletes: [{ q: { $or: [{ n: { $bitsAllSet: 1 } }] }, limit: 0 }] }],
   ['$bucketAuto', aggregate({ $facet: { all: [{ $bucketAuto: { groupBy: '$n', buckets: 1 } }] } })],

@@ -225,6 +225,8 @@ function usableIndexes({ indexes }: Collection, hint: MaybeValue): readonly Inde
 
 export interface QueryOptions extends KeyLimits {
   readonly filter: Doc;
+  /** The filter is that of a command, and not of a stage. */
+  readonly isOfCommand?: true;
   readonly context: Context;
   readonly hint?: MaybeValue;
   /** The dotted paths that the filter and the caller need; all by default. */
