@@ -34,7 +34,9 @@ async function* ringsOf(query: Query, near: Nearness, expected: number | undefin
   const { view, ballOf, distanceMax } = search;
   let read: KeyIntervals = [];
   let radius =
-    expected === undefined && near.most < distanceMax ? near.most : Math.max(near.least, FIRST_SHARE * distanceMax);
+    expected === undefined && near.most < distanceMax
+      ? near.most
+      : Math.max(near.least, FIRST_SHARE * distanceMax);
   for (;;) {
     const isLast = radius >= Math.min(near.most, distanceMax);
     const keys = intersectionOf(keysOfRegion([ballOf(isLast ? near.most : radius)]), complementOf(read));
