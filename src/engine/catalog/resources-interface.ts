@@ -45,8 +45,11 @@ export interface Resources {
   renameContainer(rid: string, id: string, deletedRids: readonly string[], filledBy?: string): Promise<void>;
   /** Replaces a container by an empty one with a new rid. */
   truncateContainer(path: ContainerPath): Promise<void>;
-  /** A MongoDB collection or view is kept a while for its change streams. Few of them report a view. */
-  deleteContainer(path: ContainerPath, ifMatch?: string, isView?: boolean): Promise<void>;
+  /**
+   * A MongoDB collection or view is kept a while for its change streams. Few of them report a `view`, and
+   * none a collection that was `unseen` by clients.
+   */
+  deleteContainer(path: ContainerPath, ifMatch?: string, kind?: 'view' | 'unseen'): Promise<void>;
   /** Defers the final deletion of a dropped MongoDB collection. A read region may call this too. */
   keepDropped(containerRid: string): Promise<void>;
   listPartitionKeyRanges(path: ContainerPath): JsonObject[];

@@ -268,9 +268,11 @@ class AccountResources implements Resources {
     await this.#execute({ kind: 'truncateContainer', rid, timeMs: this.#runtime.nowMs() });
   }
 
-  async deleteContainer(path: ContainerPath, ifMatch?: string, isView = false): Promise<void> {
+  async deleteContainer(path: ContainerPath, ifMatch?: string, kind?: 'view' | 'unseen'): Promise<void> {
     const { rid, definition } = this.#containers.container(path);
-    const timeMs = isView && !keepsDroppedViews(this.#state) ? undefined : this.#runtime.nowMs();
+    const isView = kind === 'view';
+    const isKept = isView ? keepsDroppedViews(this.#state) : kind !== 'unseen';
+    const timeMs = isKept ? this.#runtime.nowMs() : undefined;
     const command = { kind: 'deleteContainer', rid, ifMatch, timeMs, ...(isView && { isView }) } as const;
     await this.#execute(command, definition.model);
   }

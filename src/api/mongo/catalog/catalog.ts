@@ -316,7 +316,7 @@ export class Catalog {
   }
 
   async drop({ path, view }: Collection): Promise<void> {
-    const deletion = this.#engine.resources.deleteContainer(path, undefined, view !== undefined);
+    const deletion = this.#engine.resources.deleteContainer(path, undefined, view && 'view');
     await succeeds(deletion, 'NotFound', 'OwnerNotFound');
   }
 

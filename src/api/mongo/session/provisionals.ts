@@ -187,7 +187,7 @@ export class Provisionals {
     const { catalog, engine } = this.#services();
     const { path, record, creation } = collection;
     if (await this.#hasDocuments(collection)) return this.#mark(record.rid, creation as Creation, undefined);
-    const deletion = engine.resources.deleteContainer(path, record.etag, true);
+    const deletion = engine.resources.deleteContainer(path, record.etag, 'unseen');
     if (!(await succeeds(deletion, 'NotFound', 'OwnerNotFound', 'PreconditionFailed'))) return false;
     await catalog.discardDatabase(path.database);
     return true;
