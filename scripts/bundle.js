@@ -84,6 +84,7 @@ const chunks = output.filter(({ type }) => type === 'chunk');
 const hash = chunks.reduce((sum, { code }) => sum.update(code), createHash('sha256'));
 await writeFile('dist/cli/bundle.hash', hash.digest('hex').slice(0, 16));
 for (const chunk of chunks) if (chunk.isEntry) await writeFile(`dist/cli/${chunk.name}.js`, moduleOf(chunk));
-await copyFile('src/cli/library/types.d.ts', 'dist/cli/library.d.ts');
+for (const ending of ['ts', 'cts'])
+  await copyFile('src/cli/library/types.d.ts', `dist/cli/library.d.${ending}`);
 await writeFile('dist/cli/LICENSES.txt', licencesOf(output).join('\n\n'));
 await chmod('dist/cli/launch.cjs', 0o755);

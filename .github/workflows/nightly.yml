@@ -14,7 +14,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        folder: [., bench, conformance, conformance/external/applications, conformance/external/mongo-apps]
+        folder:
+          - .
+          - bench
+          - conformance
+          - conformance/external/applications
+          - conformance/external/mongo-apps
+          - conformance/external/test-runners
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     steps:

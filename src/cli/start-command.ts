@@ -4,6 +4,7 @@ import { AssertionError, type Logger } from '../base/index.ts';
 import { environment, misspelledVariables, readOptions, type StartOptions } from '../config/index.ts';
 import type { RunningServer, ServerConsole } from '../server/index.ts';
 import { firstStopSignal } from './stop-signals.ts';
+import { obey } from './supervisor-orders.ts';
 import { messageOf, refuse, type Terminal } from './terminal.ts';
 import { welcomeLines } from './welcome.ts';
 
@@ -70,6 +71,7 @@ export async function serve(
     isStarting = false;
     announce(server, options, terminal);
     extras?.announce(server);
+    if (supervisor !== undefined) void obey(supervisor, server, terminal);
     await stopped;
     // The last metrics need the regions.
     await telemetry?.close();

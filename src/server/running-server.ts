@@ -26,6 +26,8 @@ export interface RunningServer {
   readonly certificatePath: string;
   /** The PEM text of that certificate. */
   readonly trusted: () => string;
+  /** Brings back the regions, policies and access rules that the default account had at the start. */
+  resetAccount(): Promise<Pick<RunningServer, 'regions'>>;
   /** Finishes requests in flight, makes everything durable and stops. */
   close(): Promise<void>;
 }

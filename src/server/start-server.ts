@@ -8,13 +8,10 @@ import {
   DIRECTORY_PARTITION,
   type Directory,
   findRegion,
-  type NamedHome,
-  type NamedMerge,
   openEmbeddedDirectory,
   raiseClusterVersion,
 } from '../account/index.ts';
-import type { ConsoleBackend } from '../api/management/index.ts';
-import { awaitConvergence, changeHome, type Deployment, lacksHome } from '../api/management/index.ts';
+import type { ConsoleBackend, Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
@@ -45,6 +42,7 @@ import { HttpPorts, withLocalEndpoint } from './listeners/http-ports.ts';
 import { RegionListeners } from './listeners/region-listeners.ts';
 import { guardPublicKey, rememberOwnKey } from './public-key-guard.ts';
 import type { RunningServer } from './running-server.ts';
+import { type AddHome, loadSeed } from './seed-loading.ts';
 import { type ControlPlane, openControlPlane } from './service/control-plane.ts';
 import { withFirewall } from './service/hosted-account.ts';
 import { ServiceFiles } from './service/service-files.ts';
@@ -61,8 +59,6 @@ import {
   unknownRegions,
 } from './stored-account.ts';
 import type { SupervisedRegions, SupervisedRegionsOptions } from './supervised-regions.ts';
-
-type AddHome = (home: NamedHome | NamedMerge) => Promise<void>;
 
 export interface ServerConsole {
   /** Given by a caller that owns the process. It runs before the regions open. */
@@ -244,7 +240,7 @@ class Server {
   async start(): Promise<RunningServer> {
     const { runtime, disk, data } = this.#around;
     const { logger } = this.#around.terminal;
-    const { port, emulator, allowPublicKey, publicUrl } = this.#options;
+    const { port, emulator, allowPublicKey, publicUrl, settings } = this.#options;
     const { plane, store, access, deployment, certificates, endpoints } = await this.#openAccount();
     const tenants = createTenantHost({
       disk,
@@ -269,6 +265,7 @@ class Server {
     });
     this.#managementPort = management.port;
     this.#isReady = true;
+    const first = deployment.directory.state;
     return {
       dataPath: resolve(data.path),
       certificatePath: resolve(certificates.trustedPath),
@@ -282,6 +279,11 @@ class Server {
       }),
       // The monotonic clock began with the process.
       readySeconds: runtime.monotonicMs() / 1000,
+      async resetAccount() {
+        const { resetAccount } = await import('./service/account-reset.ts');
+        await resetAccount({ runtime, deployment, settings, hosted: plane.hosted }, first);
+        return endpoints();
+      },
       close: () => this.#close(),
     };
   }
@@ -470,20 +472,4 @@ class Server {
     this.#space.waitsForRoom = false;
     await this.#lifetime.close();
   }
-}
-
-async function loadSeed(
-  server: Parameters<typeof changeHome>[0],
-  load: (addHome: AddHome) => Promise<void>,
-): Promise<void> {
-  const { deployment } = server;
-  await load(async (home) => {
-    if (!lacksHome(server, home)) return;
-    // A handover gives up on a region that still loads a large seed.
-    await awaitConvergence(server);
-    await changeHome(server, home);
-  });
-  await awaitConvergence(server);
-  // The report is about the clients' requests.
-  await Promise.all(deployment.regions.map((region) => deployment.costs(region, 'reset')));
 }

@@ -5,7 +5,8 @@ import { expect, test } from 'vitest';
 const require = createRequire(import.meta.url);
 
 test('the package exports its library and its manifest, and nothing else', () => {
-  expect(require.resolve('orrery')).toMatch(/library\.js$/);
+  expect(require.resolve('orrery')).toMatch(/library\.cjs$/);
+  expect(Object.keys(require('orrery'))).toEqual(['start']);
   expect(require('orrery/package.json').name).toBe('orrery');
   expect(() => require.resolve('orrery/dist/cli/main.js')).toThrow('is not defined by "exports"');
 });

@@ -6,6 +6,7 @@
  * groups, accounts, policies, locks, deployments and operations. `deployments` evaluates a template twice,
  * first as a dry run, and sends each resource through the same table of routes.
  */
+export { untilJoined, updateAccount } from './accounts/account-update.ts';
 export type {
   AccountEndpoints,
   HostedAccount,

@@ -195,8 +195,11 @@ export interface Orrery {
    * them local, and null brings back the default. Resolves once the handover is complete.
    */
   setHome(path: string, region: string | { merge: true } | null): Promise<void>;
-  /** Heals all faults, deletes all databases and loads the seed again. */
-  reset(): Promise<void>;
+  /**
+   * Heals all faults, deletes all databases and loads the seed again. With `account`, it also brings back the
+   * regions, their roles and priorities, the consistency, the users and the access rules that `start()` gave.
+   */
+  reset(options?: { account?: boolean }): Promise<void>;
   /** Stops the server and deletes ephemeral data. May be called more than once. */
   stop(): Promise<void>;
 }

@@ -15,7 +15,7 @@ import type { Operations } from './operations.ts';
 export async function updateAccount(
   hosted: HostedAccount,
   wanted: AccountRequest,
-  operations: Operations,
+  operations: Pick<Operations, 'until'>,
   nowMs: number,
 ): Promise<void> {
   const { directory, changes } = hosted;
@@ -77,7 +77,7 @@ async function setBackupPolicy(
 export function untilJoined(
   { directory }: HostedAccount,
   region: string,
-  operations: Operations,
+  operations: Pick<Operations, 'until'>,
 ): Promise<void> {
   return operations.until(() => findRegion(directory.state, region)?.phase !== 'joining');
 }
