@@ -45,6 +45,8 @@ export interface Settings extends ClientRules {
   readonly serverless?: boolean | undefined;
   /** The only address that MongoDB drivers are told of. */
   readonly mongoAddress?: { readonly host: string; readonly port: number } | undefined;
+  /** By a region's place: the host of its NoSQL endpoint. Every port of that API also listens on these. */
+  readonly regionHosts?: readonly string[] | undefined;
   /** Origins of the web pages that may be clients; `*` allows every origin. */
   readonly cors: readonly string[];
   /** The issuer of bearer tokens; the development issuer unless given. */

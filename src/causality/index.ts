@@ -23,7 +23,6 @@ export { type ClockReading, PeerClocks, READING_MS_MAX, SPREAD_MS_MAX } from './
 export {
   excessLsns,
   formatSessionToken,
-  isOfEarlierGeneration,
   joinSessionTokens,
   parseSessionTokens,
   tokenVersion,

@@ -34,11 +34,6 @@ export function withoutEarlierGenerations(header: string, generation: number): s
   return isCurrent(header) ? header : '';
 }
 
-/** Whether `token` belongs to an earlier container than `current`. */
-export function isOfEarlierGeneration(token: string, current: string): boolean {
-  return withoutEarlierGenerations(token, Math.floor(versionOf(current) / VERSIONS_PER_GENERATION)) === '';
-}
-
 function versionOf(token: string): number {
   return Number.parseInt(token.slice(token.indexOf(':') + 1), 10);
 }

@@ -313,6 +313,12 @@ export const OPTIONS = {
     see: 'start/testing.md#docker',
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
+  regionHosts: {
+    type: 'switch',
+    default: false,
+    see: 'start/clients.md#a-host-for-each-region',
+    help: 'Announce the regions to NoSQL clients at 127.0.0.2, 127.0.0.3 and so on, as .NET needs.',
+  },
   mongoAddress: {
     type: 'text',
     placeholder: 'HOST:PORT',

@@ -90,6 +90,10 @@ export type StartOptionsResult =
   | { readonly kind: 'problems'; readonly problems: readonly string[] };
 
 const LATENCY_MS_MAX = 60_000;
+/** One for each port between the global endpoint's and the management listener's. */
+const REGION_HOSTS = Object.freeze(
+  Array.from({ length: MANAGEMENT_OFFSET - 1 }, (_, at) => `127.0.0.${2 + at}`),
+);
 export const EMPTY_KEY_PROBLEM = 'ORRERY_KEY is empty: set it to a key, or unset it to use the public key';
 
 interface ReadingRules {
@@ -201,6 +205,7 @@ function readSettings(values: Reading<typeof OPTIONS>['values'], problems: strin
     recordNetworkRules: values.recordNetworkRules,
     serverless: values.serverless,
     mongoAddress: readMongoAddress(values.mongoAddress, problems),
+    regionHosts: readRegionHosts(values, problems),
     probeSeconds: values.probeSeconds,
     slowMs: values.slowMs,
     report: values.report,
@@ -255,6 +260,7 @@ function readTls({ values }: Reading<typeof OPTIONS>, problems: string[]): Start
         new URL(`http://${name}`).hostname === name;
     if (!isValid) problems.push(`--tls-names takes host names and addresses without a port, not '${name}'`);
   }
+  if (values.regionHosts) names.push(...REGION_HOSTS);
   if (cert !== undefined && key !== undefined) return { names, files: { cert, key } };
   if (cert !== key) problems.push('--tls-cert and --tls-key must be given together');
   return { names };
@@ -403,4 +409,14 @@ function readMongoAddress(text: string | undefined, problems: string[]): Setting
   const [, host = '', port] = /^([\w.-]+|\[[\da-f:]+\]):([1-9]\d{0,4})$/.exec(text.toLowerCase()) ?? [];
   if (!(Number(port) < 65_536)) problems.push('--mongo-address must be HOST:PORT, such as localhost:10255');
   return { host, port: Number(port) };
+}
+
+function readRegionHosts(
+  values: Reading<typeof OPTIONS>['values'],
+  problems: string[],
+): Settings['regionHosts'] {
+  if (!values.regionHosts) return undefined;
+  if (values.host !== OPTIONS.host.default || values.singleEndpoint)
+    problems.push('--region-hosts serves only this machine; leave out --host and --single-endpoint');
+  return REGION_HOSTS;
 }

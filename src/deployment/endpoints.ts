@@ -1,15 +1,30 @@
-import type { RegionEndpoint } from '../account/index.ts';
+import { type AccountState, findRegion, type RegionEndpoint } from '../account/index.ts';
 import type { ClientOrigin } from '../api/sql/index.ts';
+import type { Settings } from '../base/index.ts';
 
-/** The regions' endpoints, with the host name and scheme by which this client connected. */
+/** The regions' endpoints, with this client's scheme, and its host name unless a region has its own. */
 export function endpointsFor(
   regions: readonly { readonly name: string; readonly port: number }[],
   origin: ClientOrigin,
   fallbackHost: string,
+  ownHostOf: (region: string) => string | undefined = () => undefined,
 ): RegionEndpoint[] {
   const host = hostNameOf(origin.host) ?? urlHost(fallbackHost);
   const scheme = origin.secure ? 'https' : 'http';
-  return regions.map(({ name, port }) => ({ name, endpoint: `${scheme}://${host}:${port}/` }));
+  return regions.map(({ name, port }) => ({
+    name,
+    endpoint: `${scheme}://${ownHostOf(name) ?? host}:${port}/`,
+  }));
+}
+
+/** The region's address under `--region-hosts`. */
+export function regionHostOf(
+  account: AccountState,
+  { regionHosts }: Settings,
+  name: string,
+): string | undefined {
+  const region = regionHosts && findRegion(account, name);
+  return region && regionHosts[region.place];
 }
 
 /** A listen address as the host of a URL. The wildcard address becomes `localhost`. */

@@ -2,7 +2,7 @@
 import { needOf } from '../api/management/index.ts';
 import { jsonResponse, odataError, SIGNED_IN_HEADER } from '../api/protocol/index.ts';
 import { directMode } from '../api/sql/index.ts';
-import type { Logger } from '../base/index.ts';
+import type { Logger, Settings } from '../base/index.ts';
 import {
   type HttpListener,
   type HttpListenOptions,
@@ -42,12 +42,26 @@ export function listenHttpApi(api: HttpApiName, options: ApiHttpOptions): Promis
   return listenHttp({ ...options, ...BODY_LIMITS, screen, provesSignIn });
 }
 
-/** Opens a port of the NoSQL API: HTTP, and direct mode beside it. Rejects as `listenHttpApi`. */
-export function listenSql(
+/**
+ * Opens a port of the NoSQL API: HTTP, and direct mode beside it. With `regionHosts`, it opens the same port
+ * on each of those addresses too. Rejects as `listenHttpApi`.
+ */
+export async function listenSql(
   { runtime, logger }: { readonly runtime: Runtime; readonly logger: Logger },
-  options: Omit<ApiHttpOptions, 'secondProtocol'>,
+  { regionHosts = [], ...options }: Omit<ApiHttpOptions, 'secondProtocol'> & Pick<Settings, 'regionHosts'>,
 ): Promise<HttpListener> {
-  return listenHttpApi('sql', { ...options, secondProtocol: directMode(runtime, logger) });
+  const both = { ...options, secondProtocol: directMode(runtime, logger) };
+  const first = await listenHttpApi('sql', both);
+  const listeners = [first];
+  const close = async () => void (await Promise.all(listeners.map((listener) => listener.close())));
+  try {
+    for (const host of regionHosts)
+      listeners.push(await listenHttpApi('sql', { ...both, host, port: first.port }));
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { port: first.port, close };
 }
 
 function refusalOf(

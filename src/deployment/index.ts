@@ -30,7 +30,7 @@ export {
 export { AutomaticFailover } from './automatic-failover.ts';
 export { needsTls } from './client-rules.ts';
 export { DeciderWatch } from './deciders/decider-watch.ts';
-export { endpointsFor, urlHost } from './endpoints.ts';
+export { endpointsFor, regionHostOf, urlHost } from './endpoints.ts';
 export { type FaultEffects, FaultRegistry, type ListedFault } from './fault-registry.ts';
 export { GlobalRoute, routedRegions } from './global-route.ts';
 export { listenHttpApi, listenSql, provesSignIn } from './http-listener.ts';

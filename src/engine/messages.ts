@@ -124,6 +124,8 @@ export interface FeedResult extends ResultHead {
    * ranks the query's rows.
    */
   readonly emptyPartOf?: 'groups' | 'ranking' | undefined;
+  /** Set for a query that `isOptimistic`, if the rows of several ranges would need no merging. */
+  readonly needsNoPlan?: true;
 }
 
 export interface QueryMetrics {
@@ -257,6 +259,8 @@ export interface QueryRequest extends FeedScope {
   readonly mergesRanges?: boolean;
   /** The client also asks ranges outside its plan. If the first answers for all, they are empty. */
   readonly asksEveryRange?: boolean;
+  /** The client has sent the query's own text to one range, and has asked for no plan. */
+  readonly isOptimistic?: boolean;
   /** Rejects a cross-partition query, unless it names one range or filters by one partition key. */
   readonly staysInOneKey?: boolean;
   /** A query that has no row in time returns an empty page and continues, instead of timing out. */

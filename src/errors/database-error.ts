@@ -7,6 +7,8 @@ export interface ErrorDetails {
   readonly additionalInfo?: string;
   /** Overrides the catalogue's substatus, since scripts choose their own. */
   readonly substatus?: number | undefined;
+  /** What a stored procedure had logged when it failed. */
+  readonly scriptLog?: string | undefined;
   readonly cause?: unknown;
 }
 
@@ -17,6 +19,7 @@ export class DatabaseError extends Error {
   readonly retryAfterMs: number | undefined;
   readonly additionalInfo: string | undefined;
   readonly substatus: number | undefined;
+  readonly scriptLog: string | undefined;
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
@@ -24,6 +27,7 @@ export class DatabaseError extends Error {
     this.retryAfterMs = details.retryAfterMs;
     this.additionalInfo = details.additionalInfo;
     this.substatus = details.substatus ?? this.kind.substatus;
+    this.scriptLog = details.scriptLog;
   }
 
   get kind(): ErrorKind {

@@ -136,9 +136,10 @@ function giveNothing(callback) {
 
 function requestAndResponse(): string {
   return `
+function isBody(name) { return String(name).toLowerCase() === 'body'; }
+
 // Each of the given values also has a getter of its own, such as getOperationType.
 function message(body, values, onSet) {
-  function isBody(name) { return String(name).toLowerCase() === 'body'; }
   function setBody(value) { body = value; onSet(); }
   function appendBody(value) { setBody(body === undefined ? value : textOf(body) + textOf(value)); }
   var face = {
@@ -171,13 +172,20 @@ function restrictTrigger() {
   if (isPostTrigger) {
     request.setBody = request.appendBody = request.setValue = request.appendValue =
       refusal('The request cannot be changed in a post-trigger.');
+    refuseNewValues(response, 'response');
     return;
   }
   context.getResponse = refusal('The response is not available in a pre-trigger.');
+  refuseNewValues(request, 'request');
+}
+
+function refuseNewValues(face, title) {
   ['setValue', 'appendValue'].forEach(function (method) {
-    var change = request[method];
-    request[method] = function (name, value) {
-      if (request.getValue(name) === undefined) throw Error('The request has no value ' + name + '.');
+    var change = face[method];
+    face[method] = function (name, value) {
+      if (!isBody(name) && face.getValue(name) === undefined) {
+        throw Error('The ' + title + ' has no value ' + name + '.');
+      }
       change(name, value);
     };
   });

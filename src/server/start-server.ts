@@ -15,7 +15,14 @@ import type { ConsoleBackend, Deployment } from '../api/management/index.ts';
 import { accountResourceId } from '../api/protocol/index.ts';
 import { assert, type Logger } from '../base/index.ts';
 import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
-import { endpointsFor, LocalDeployment, latencyOf, needsTls, urlHost } from '../deployment/index.ts';
+import {
+  endpointsFor,
+  LocalDeployment,
+  latencyOf,
+  needsTls,
+  regionHostOf,
+  urlHost,
+} from '../deployment/index.ts';
 import { type Log, readKeyFile } from '../log/index.ts';
 import {
   AccountAccess,
@@ -290,7 +297,7 @@ class Server {
 
   async #inProcess(directory: Directory, tls: ServerCertificate, apis: ApiEndpoints): Promise<OpenRegions> {
     const { runtime, disk, data, terminal } = this.#around;
-    const { host, key, latency, operationTimeoutMs } = this.#options;
+    const { host, key, latency, operationTimeoutMs, settings } = this.#options;
     const listeners = new RegionListeners({
       runtime,
       portOf: (region) => this.#portOf(region),
@@ -309,8 +316,11 @@ class Server {
       latencyMs: latencyOf(latency),
       keys: { primary: key },
       operationTimeoutMs,
-      settings: this.#options.settings,
-      endpoints: (origin) => endpointsFor(listeners.ports(), origin, host),
+      settings,
+      endpoints: (origin) =>
+        endpointsFor(listeners.ports(), origin, host, (name) =>
+          regionHostOf(directory.state, settings, name),
+        ),
       logger: terminal.logger,
       onFatal: this.#lifetime.fail,
     });

@@ -132,7 +132,37 @@ test('an outdated address gets the 410 that the client handles', async () => {
   expect(await addresses(endpoint, ADDRESS_REQUESTS[1])).toEqual([]);
   await client.ask('DELETE', CONTAINER);
   await client.makeContainer('d', 'c');
-  expect(await line.send(CREATE)).toMatchObject({ status: 410, substatus: 1000 });
+  const recreated = await line.play([CREATE, STEPS.query[0], STEPS.changes[0], STEPS.bulk[0]]);
+  expect(recreated.map(({ substatus }) => substatus)).toEqual([1000, 1002, 1002, 1002]);
+});
+
+test('under --strict, a batch with a raised token leaves the session usable', async () => {
+  const { line } = await start('A', '--strict');
+  const { session } = await line.send(CREATE);
+  const raised = session.replace(/#\d+#/, '#9000#');
+  const written = await line.send(withTokens(STEPS.bulk[0], { 5: raised }));
+  expect(written.session).not.toContain('#9000#');
+  expect((await line.send(withTokens(READ, { 5: written.session }))).status).toBe(200);
+});
+
+test('a failed procedure has its log, and an optimistic query needs no distribution', async () => {
+  const { line, post } = await start();
+  await post(`${CONTAINER}/sprocs`, {
+    id: 's',
+    body: "function () { console.log('one'); throw new Error('no'); }",
+  });
+  expect(await line.send(withTokens(STEPS.scripts[0], { 62: true }))).toMatchObject({
+    status: 400,
+    log: 'one',
+  });
+  const [query] = STEPS.query;
+  const text = Buffer.from('{"query":"SELECT * FROM c"}');
+  const plain = Buffer.concat([
+    query.subarray(0, query.readUInt32LE()),
+    Buffer.of(text.length, 0, 0, 0),
+    text,
+  ]);
+  expect(await line.send(withTokens(plain, { 200: true }))).toMatchObject({ status: 200, [0x66]: 0 });
 });
 
 test('a region that is offline sends writers on with 403/3, and readers with 403/1008', async () => {

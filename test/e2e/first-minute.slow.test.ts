@@ -86,6 +86,27 @@ test('behind a mapped port every region is announced at that port', async () => 
   expect(await locations(db.endpoint)).toEqual(db.regions.map(({ endpoint }) => endpoint));
 });
 
+test.skipIf(process.platform === 'darwin').each([1, 2])(
+  'each region can have a host, with %i workers',
+  async (workers) => {
+    const own = await start({ regions: ['One', 'Two'], regionHosts: true, workers });
+    onTestFinished(() => own.stop());
+    const announced = await locations(own.endpoint);
+    expect(announced).toEqual(
+      own.regions.map(({ endpoint }, at) => endpoint.replace('127.0.0.1', `127.0.0.${2 + at}`)),
+    );
+    const client = new SqlClient(
+      announced[1].replace('http:', 'https:'),
+      await readFile(own.certificate, 'utf8'),
+    );
+    onTestFinished(() => client.close());
+    expect((await client.ask('GET', '/dbs')).status).toBe(200);
+    await own.killRegion('Two');
+    client.close();
+    expect((await client.ask('GET', '/dbs')).status).toBe(503);
+  },
+);
+
 test('import, query over several ranges, export, status and reset', async () => {
   const totals = Array.from({ length: 1100 }, (_, n) => n);
   const lines = totals.map((n) => JSON.stringify({ id: `n${n}`, customer: `c${n % 50}`, total: n }));

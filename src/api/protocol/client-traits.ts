@@ -36,7 +36,7 @@ const TRAITS = {
   requiresReplicaHeaders: [RUST_BEFORE_1],
   /** In direct mode, decodes one frame from each TLS record, and adds the range id to a session token. */
   needsSeparateFrames: [JAVA],
-  /** In gateway mode, keeps the ranges of a deleted container and sends no rid, so it needs 410/1000. */
+  /** Asks a recreated container for the ranges of the deleted one, unless it is told (address-handlers.ts). */
   keepsDeletedRanges: [DOTNET],
   /** Mixes a deleted container's session tokens into its successor's, unless a response has a `_self`. */
   filesTokensBySelf: [PYTHON],

@@ -62,6 +62,7 @@ type OtherFlag =
   | 'operationTimeout'
   | 'publicUrl'
   | 'recordNetworkRules'
+  | 'regionHosts'
   | 'requireSignIn'
   | 'requireTls'
   | 'restored'

@@ -18,6 +18,7 @@ import {
   latencyOf,
   listenApis,
   listenSql,
+  regionHostOf,
   openTelemetry,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
@@ -146,7 +147,7 @@ class ChildNode {
   }
 
   #supervision(account: Directory): Supervision {
-    const { shard, paths, host, latency } = this.#launch;
+    const { shard, paths, host, latency, settings } = this.#launch;
     const ports = () => this.#briefing?.ports ?? [];
     return {
       shard,
@@ -155,7 +156,8 @@ class ChildNode {
       link: { account, lease: { isHeld: () => true }, close: async () => undefined },
       latencyMs: latencyOf(latency),
       shared: {
-        endpoints: (origin) => endpointsFor(ports(), origin, host),
+        endpoints: (origin) =>
+          endpointsFor(ports(), origin, host, (name) => regionHostOf(account.state, settings, name)),
         apiAddressOf: (api, region) => ({ port: ports().find(({ name }) => name === region)?.apiPorts[api] }),
         isRegionDown: (region) => this.#briefing?.down.includes(region) === true,
         sharedClockMs: () => this.#runtime.nowMs(),
@@ -222,6 +224,7 @@ class ChildNode {
       tls: apis.tls,
       fastPath: apis.fastPath,
       isBehindProxy: true,
+      regionHosts: this.#launch.settings.regionHosts,
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
     });

@@ -10,7 +10,7 @@
  * range by range and merges the results itself.
  */
 
-import { isInShard, type PartitionRecord } from '../../account/index.ts';
+import { isInShard, type PartitionRecord, rangesOf } from '../../account/index.ts';
 import { assert } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { PartitionReader } from '../../partition/index.ts';
@@ -213,8 +213,7 @@ export class Feeds {
       if (next !== undefined || bytesLeft(page) <= 0 || pace.isOverdue()) break;
     }
     assert(answer !== undefined, 'a request touches at least one range');
-    const emptyPartOf = page.rows.length === 0 && request.maySuspend ? partOfPlan(compiled) : undefined;
-    return emptyPartOf === undefined ? answer : { ...answer, emptyPartOf };
+    return withPlanFacts(answer, request, compiled);
   }
 
   /**
@@ -260,7 +259,9 @@ export class Feeds {
     // Azure leaves aggregates to the client even when the filter names one key.
     const isOneKey = confine !== undefined && (request.staysInOneKey === true || !compiled.isGathering);
     const isUnconfined = isStrict && !isOneKey && request.epkRange === undefined;
-    const isPlanned = compiled.tree.isRanked ? !isRankedHere(request) : isUnconfined && compiled.readsItems;
+    const isPlanned = compiled.tree.isRanked
+      ? !isRankedHere(handle, request)
+      : isUnconfined && compiled.readsItems;
     if ((steps.length > 1 || (isPlanned && !isWhole)) && !isServableAcrossPartitions(compiled))
       throw await this.#notServable(handle, request.spec, pace);
     // The client sent the token of another key range.
@@ -344,10 +345,20 @@ export class Feeds {
 
 /**
  * The server ranks within the keys that a request names, because the Python client would run a plan over the
- * whole container. The .NET and Java clients keep their scope.
+ * whole container. The .NET and Java clients keep their scope, but an optimistic query takes no plan.
  */
-function isRankedHere({ partitionKey, rangeId, resumesEachChild }: QueryRequest): boolean {
-  return partitionKey !== undefined || (rangeId !== undefined && resumesEachChild !== true);
+function isRankedHere({ record }: ContainerHandle, request: QueryRequest): boolean {
+  const { partitionKey, rangeId, resumesEachChild, isOptimistic } = request;
+  if (partitionKey !== undefined) return true;
+  if (rangeId === undefined) return false;
+  return resumesEachChild !== true || (isOptimistic === true && rangesOf(record).length === 1);
+}
+
+/** Adds what the API must know about the query's plan, for the clients that follow one. */
+function withPlanFacts(page: FeedResult, request: QueryRequest, compiled: CompiledQuery): FeedResult {
+  if (request.isOptimistic && isServableAcrossPartitions(compiled)) return { ...page, needsNoPlan: true };
+  const emptyPartOf = page.rows.length === 0 && request.maySuspend ? partOfPlan(compiled) : undefined;
+  return emptyPartOf === undefined ? page : { ...page, emptyPartOf };
 }
 
 function withoutScope(request: QueryRequest): QueryRequest {

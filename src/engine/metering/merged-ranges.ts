@@ -33,7 +33,7 @@ import { servingPartition } from '../catalog/region-partitions.ts';
 import { hasOneWriter } from '../change-feed/lsn-etag.ts';
 import type { LevelGate } from '../consistency/level-gate.ts';
 import { generationOf, originsOf, sessionDemand, sessionTokenOf } from '../consistency/request-gate.ts';
-import type { ContainerPath, RequestContext, ResultHead } from '../messages.ts';
+import type { BatchRequest, RequestContext, ResultHead } from '../messages.ts';
 import { ResultError } from '../requests/result-error.ts';
 import { imitatesAzure, type StrictContext } from '../strict-refusals.ts';
 
@@ -55,6 +55,8 @@ interface TokenTranslation {
   readonly positions: Map<string, VersionVector>;
 }
 
+type Request = RequestContext & Pick<BatchRequest, 'path'> & Partial<Pick<BatchRequest, 'operations'>>;
+
 /** The tokens of a header by range id, so that each of many partitions need not search all of them. */
 type Tokens = ReadonlyMap<string, string>;
 
@@ -69,14 +71,14 @@ export class MergedRanges {
    * The request with a session token that names partitions, and without the tokens of earlier containers of
    * its name.
    */
-  inward<R extends RequestContext & { readonly path: ContainerPath }>(request: R, isRead = false): R {
+  inward<R extends Request>(request: R, isRead = false): R {
     if (request.sessionToken === undefined) return request;
     const container = this.#options.directory.findContainer(request.path.database, request.path.container);
     const generation = container === undefined ? 0 : generationOf(container);
     const given = withoutEarlierGenerations(request.sessionToken, generation);
     const current = withoutLanes(given);
     let sessionToken = container?.merges === undefined ? current : this.#withLostWrites(container, current);
-    if (isRead && container !== undefined && imitatesAzure(this.#options.strictness))
+    if (container !== undefined && imitatesAzure(this.#options.strictness) && (isRead || hasRead(request)))
       sessionToken = [sessionToken, ...this.#globalDemands(container, given)].join(',');
     return sessionToken === request.sessionToken ? request : { ...request, sessionToken };
   }
@@ -193,6 +195,11 @@ export class MergedRanges {
     if (here !== undefined) position.join(here);
     return position;
   }
+}
+
+/** Whether the request is a batch with a read. */
+function hasRead({ operations = [] }: Request): boolean {
+  return operations.some(({ kind }) => kind === 'read');
 }
 
 /** The partition with this id, or its descendants. */

@@ -33,10 +33,11 @@ export class ResultError extends DatabaseError {
 
   /** A copy of the error with this head, replacing any earlier one. */
   static at(error: DatabaseError, head: ResultHead): ResultError {
-    const { retryAfterMs, additionalInfo, substatus } = error;
+    const { retryAfterMs, additionalInfo, substatus, scriptLog } = error;
     return new ResultError(error.code, error.message, head, {
       cause: error,
       substatus,
+      scriptLog,
       ...(retryAfterMs === undefined ? {} : { retryAfterMs }),
       ...(additionalInfo === undefined ? {} : { additionalInfo }),
     });

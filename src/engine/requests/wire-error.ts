@@ -25,13 +25,14 @@ export interface WireError {
 
 /** Keeps all that an API reads of an error. */
 export function encodeError(error: DatabaseError): WireError {
-  const { code, message, additionalInfo, retryAfterMs, substatus } = error;
+  const { code, message, additionalInfo, retryAfterMs, substatus, scriptLog } = error;
   const violation = uniqueViolationOf(error);
   return {
     code,
     message,
     details: {
       substatus,
+      ...(scriptLog !== undefined && { scriptLog }),
       ...(additionalInfo !== undefined && { additionalInfo }),
       ...(retryAfterMs !== undefined && { retryAfterMs }),
     },

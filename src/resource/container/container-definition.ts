@@ -77,6 +77,7 @@ export function normalizeContainer(body: JsonObject, options: NormalizeOptions =
     partitionKey,
     indexingPolicy: parseIndexingPolicy(objectAt(body, 'indexingPolicy'), {
       geospatialType: geospatialConfig.type,
+      computedNames: objectsAt(others, 'computedProperties')?.map(({ name }) => String(name)),
       vectorDimensions: vectorDimensions(others),
       fullTextPaths: fullTextPaths(others),
       isManual:

@@ -8,6 +8,7 @@ import { parseFullTextIndexes, parseVectorIndexes } from './search-policies.ts';
 export interface IndexingContext {
   /** `Geometry` has a flat space, which needs bounds. */
   readonly geospatialType: 'Geography' | 'Geometry';
+  readonly computedNames?: readonly string[] | undefined;
   /** The dimensions of each vector embedding, and the full-text paths: see search-policies.ts. */
   readonly vectorDimensions: ReadonlyMap<string, number>;
   readonly fullTextPaths: ReadonlySet<string>;
@@ -47,7 +48,7 @@ export function parseIndexingPolicy(body: JsonObject = {}, context: IndexingCont
     automatic: automatic || context.isManual !== true,
     ...parsePaths(body),
     ...optional('compositeIndexes', parseComposites(body)),
-    ...optional('spatialIndexes', parseSpatials(body, context.geospatialType)),
+    ...optional('spatialIndexes', parseSpatials(body, context)),
     ...optional('vectorIndexes', parseVectorIndexes(body, context.vectorDimensions)),
     ...optional('fullTextIndexes', parseFullTextIndexes(body, context.fullTextPaths)),
   };
@@ -134,9 +135,12 @@ function parseComposites(body: JsonObject): JsonObject[][] | undefined {
   });
 }
 
-function parseSpatials(body: JsonObject, type: IndexingContext['geospatialType']): JsonObject[] | undefined {
+function parseSpatials(body: JsonObject, context: IndexingContext): JsonObject[] | undefined {
+  const { geospatialType: type, computedNames = [] } = context;
   return objectsAt(body, 'spatialIndexes')?.map((given) => {
     const path = indexPath(given.path);
+    if (computedNames.includes(splitPath(path)[0] ?? ''))
+      throw refuse(`The spatial index on '${path}' names a computed property, which cannot have one.`);
     // As in Azure, an index covers all types, whichever of them the policy lists. Templates compare their
     // order.
     const listed = (listAt(given, 'types') ?? []).map((each) =>

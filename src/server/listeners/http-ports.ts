@@ -30,7 +30,8 @@ export class HttpPorts {
   /** Opens exactly this port of the NoSQL API. The caller must close it. */
   bindSql(port: Port): Promise<HttpListener> {
     const allowsPlain = this.#options.flags.emulator?.protocol === 'http';
-    return listenSql(this.#options, { ...this.#common, ...port, allowsPlain });
+    const { regionHosts } = this.#options.flags.settings;
+    return listenSql(this.#options, { ...this.#common, ...port, allowsPlain, regionHosts });
   }
 
   /** Opens a port of the NoSQL API until `close`. A tenant takes a free port if it cannot have this one. */

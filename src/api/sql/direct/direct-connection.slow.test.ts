@@ -209,10 +209,10 @@ test('a failure that reached no partition repeats the session token with its ran
   expect(lagging.session).toBeUndefined();
 });
 
-test("a write's session token takes no numbers from a deleted container's", () => {
+test("a write's session token takes no numbers from its request's", () => {
   const line = open(() => ({ ...OK, headers: ['x-ms-session-token', '0:200000001#2#1=2'] }));
   line.send(...['0:100000001#9#1=9', '0:200000001#9#1=9'].map((token) => withTokens(CREATE, { 5: token })));
-  expect(line.responses().map(({ session }) => session)).toEqual(['0:200000001#2#1=2', '0:200000001#9#1=9']);
+  expect(line.responses().map(({ session }) => session)).toEqual(['0:200000001#2#1=2', '0:200000001#2#1=2']);
 });
 
 test('a header that no token can hold fails its request only', () => {

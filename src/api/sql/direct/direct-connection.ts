@@ -11,7 +11,7 @@
  * change no address. The address's path names the container and the range. Clients pick their session token
  * by that range, so an outdated path gets 410, with the substatus:
  * - 1000 if the container was created again;
- * - 1002 if the range is gone and the request names it;
+ * - 1002 if the request names a range that is gone, for .NET also with its container;
  * - 1007 if the range is gone and the request has only a key.
  *
  * Rejected: a port of its own would need a second mapping in every container and firewall. The address of

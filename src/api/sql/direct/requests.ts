@@ -90,6 +90,7 @@ export const HONOURED_TOKENS: Readonly<Record<number, Rule>> = {
   178: text('x-ms-cosmos-changefeed-wire-format-version'),
   191: choice('x-ms-cosmos-priority-level', '', 'High', 'Low'),
   194: flag('x-ms-cosmos-populateindexmetrics-v2'),
+  200: flag('x-ms-cosmos-query-optimisticdirectexecute'),
   204: text('traceparent'),
   205: text('tracestate'),
   218: flag('x-ms-cosmos-populatequeryadvice'),

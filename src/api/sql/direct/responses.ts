@@ -3,10 +3,10 @@
  *
  * Clients in direct mode check consistency themselves, from each response's LSNs and session token. The
  * engine has already enforced the level. So a response gives the partition's LSN as its own and as the
- * quorum's, and names no read regions, and clients send no barrier requests. No number in its session token
- * lies below that in the request's: after a merge, clients send numbers that no partition has.
+ * quorum's, and names no read regions, and clients send no barrier requests. No number in a read's session
+ * token lies below that in the request's: after a merge, clients send numbers that no partition has.
  */
-import { coveringToken, isOfEarlierGeneration } from '../../../causality/index.ts';
+import { coveringToken } from '../../../causality/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { ACTIVITY_ID_AT, LENGTH_BYTES, PREFIX_BYTES, TYPE } from './frames.ts';
 
@@ -122,8 +122,8 @@ export class ResponseWriter {
     const floor = isLagging ? undefined : asked.sessionToken && firstToken(asked.sessionToken);
     if (sessionToken !== undefined) {
       const token = firstToken(sessionToken);
-      // A deleted container's numbers would make the next request demand writes that never happened.
-      const covers = floor && (asked.isRead || !isOfEarlierGeneration(floor, token));
+      // A write does not check its token, whose numbers would make the next read demand unknown writes.
+      const covers = floor && asked.isRead;
       this.#sessionToken(covers ? coveringToken(token, floor, this.isForJava) : token);
     } else if (floor) this.#repeat(floor);
     this.#uint32(REPLICA_SET_SIZE, 1);
@@ -247,6 +247,7 @@ const RESPONSE_TOKENS: ReadonlyMap<string, { readonly id: number; readonly type:
   ['x-ms-share-throughput', { id: 0x36, type: TYPE.byte }],
   ['x-ms-cosmos-index-utilization', { id: 0x44, type: TYPE.string }],
   ['x-ms-request-duration-ms', { id: 0x51, type: TYPE.double }],
+  ['x-ms-cosmos-query-requiresdistribution', { id: 0x66, type: TYPE.byte }],
   ['x-ms-cosmos-query-advice', { id: 0x75, type: TYPE.string }],
 ]);
 

@@ -15,7 +15,7 @@ export const HARMLESS_TOKENS = namesById(`
   98:RetriableWriteRequestStartTimestamp 9f:PopulateUniqueIndexReIndexProgress a2:SDKSupportedCapabilities
   aa:PopulateAnalyticalMigrationProgress ac:ShouldReturnCurrentServerDateTime b0:CorrelatedActivityId
   b3:PopulateBYOKEncryptionProgress b5:IncludePhysicalPartitionThroughputInfo
-  b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats c8:OptimisticDirectExecute
+  b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats
   c9:PopulateMinGLSNForDocumentOperations ca:PopulateHighestTentativeWriteLLSN cb:PopulateCapacityType
   ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo
   d6:PopulateDocumentRecordCount d8:PopulateUserStrings db:ThroughputBucket

@@ -2,11 +2,12 @@
 import { type ContainerRecord, rangeIdOf } from '../../../account/index.ts';
 import { withoutEarlierGenerations } from '../../../causality/index.ts';
 import { generationOf } from '../../../engine/index.ts';
-import { DatabaseError } from '../../../errors/index.ts';
+import { DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { clientOf } from '../../protocol/index.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { methodNotAllowed } from '../http/method.ts';
+import { isQuery } from '../http/query-request.ts';
 import { METADATA_PATH, REPLICA_HEADER, replicaOf, replicaPath } from '../http/replica-path.ts';
 import { containerPath, headerOf, hostOf, rangeIdOf as namedRangeOf } from '../http/request-headers.ts';
 import { commonHeaders } from '../http/response.ts';
@@ -72,7 +73,11 @@ export function checkReplica({ request, route, service }: Exchange): void {
   if (container === current?.container && path === current.path) return;
   const replica = replicaOf(path);
   if (replica === undefined) return;
-  if (replica.containerRid !== container.rid) throw recreated();
+  if (replica.containerRid !== container.rid) {
+    // After 410/1000 such a client would ask for the same range id, which now covers other keys.
+    const keepsRange = namedRangeOf(request) !== undefined && clientOf(request).keepsDeletedRanges;
+    throw recreated(keepsRange ? 'PartitionKeyRangeGone' : 'NameCacheStale');
+  }
   if (!container.partitions.some((partition) => rangeIdOf(partition) === replica.rangeId)) {
     // Clients handle 1002 only where they named the range. After 1007 they route by the key again.
     const code = namedRangeOf(request) === undefined ? 'ReplicaOutdated' : 'PartitionKeyRangeGone';
@@ -84,7 +89,8 @@ export function checkReplica({ request, route, service }: Exchange): void {
 /**
  * Rejects a request that names a range of an earlier container of this name, as its session token shows.
  * The new container's range of that id may hold only some of the keys that the client expects.
- * @throws DatabaseError `NameCacheStale`
+ * @throws DatabaseError `NameCacheStale` for a query. A bulk request or a feed would be repeated for ever
+ * after that, and gets `ReadSessionNotAvailable`, which makes the client drop the token.
  */
 export function checkRangeOwner({ request, route, service }: Exchange): void {
   if (route.kind !== 'items' || !clientOf(request).keepsDeletedRanges) return;
@@ -92,9 +98,10 @@ export function checkRangeOwner({ request, route, service }: Exchange): void {
   const rid = headerOf(request, 'x-ms-cosmos-intended-collection-rid') ?? headerOf(request, REPLICA_HEADER);
   if (token === undefined || rid !== undefined || namedRangeOf(request) === undefined) return;
   const generation = generationOf(service.engine.resources.containerOf(containerPath(route)));
-  if (withoutEarlierGenerations(token, generation) === '') throw recreated();
+  if (withoutEarlierGenerations(token, generation) !== '') return;
+  throw recreated(isQuery(request) ? 'NameCacheStale' : 'ReadSessionNotAvailable');
 }
 
-function recreated(): DatabaseError {
-  return new DatabaseError('NameCacheStale', 'The container was deleted and created again.');
+function recreated(code: ErrorCode): DatabaseError {
+  return new DatabaseError(code, 'The container was deleted and created again.');
 }

@@ -1,4 +1,8 @@
-import type { BatchRequest, BatchOperation as EngineOperation } from '../../../engine/index.ts';
+import type {
+  BatchOperationResult,
+  BatchRequest,
+  BatchOperation as EngineOperation,
+} from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
@@ -56,12 +60,20 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   markIfDecided(exchange, batch, batch.operations);
   const answer = await service.engine.items.batch(batch);
   exchange.failedStatuses = failedStatusesOf(answer.results);
-  const body = resultsBody(request, operations, answer.results);
+  const body = resultsBody(request, operations, withOverflowLast(answer.results));
   const headers = dataHeaders(exchange, answer);
   const isMixed =
     hasOneEtag &&
     answer.results.some((one) => typeof one === 'object' && 'status' in one && one.status === 304);
   return { status: answer.isCommitted && !isMixed ? 200 : 207, headers, body };
+}
+
+/** Azure measures the response after all operations, so the last one has the error of a response too large. */
+function withOverflowLast(results: readonly BatchOperationResult[]): readonly BatchOperationResult[] {
+  const overflow = results.find(
+    (one) => typeof one === 'object' && 'error' in one && one.error.code === 'ResponseTooLarge',
+  );
+  return overflow === undefined ? results : [...results.filter((one) => one !== overflow), overflow];
 }
 
 function engineOperation(operation: BatchOperation, hasOneEtag: boolean): EngineOperation {

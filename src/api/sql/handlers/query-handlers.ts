@@ -1,3 +1,4 @@
+import { clusterVersionOf } from '../../../account/index.ts';
 import {
   type FeedResult,
   imitatesAzure,
@@ -89,6 +90,7 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
   if (retriesGoneRange) query.followsSplits = true;
   if (ignoresPlanRanges) query.asksEveryRange = true;
   if (isSet(request, 'x-orrery-merge-ranges')) query.mergesRanges = true;
+  if (isOptimistic(exchange)) query.isOptimistic = true;
   const wantsMetrics = isSet(request, 'x-ms-documentdb-populatequerymetrics');
   const wantsIndexes = isSet(request, 'x-ms-cosmos-populateindexmetrics-v2');
   const wantsFirstForm = !wantsIndexes && isSet(request, 'x-ms-cosmos-populateindexmetrics');
@@ -105,6 +107,8 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
     (answer) => {
       const { metrics } = answer;
       const headers: string[] = [];
+      // Without this header, .NET drops the page and begins again with a plan.
+      if (answer.needsNoPlan) headers.push('x-ms-cosmos-query-requiresdistribution', 'False');
       if (wantsAdvice) headers.push('x-ms-cosmos-query-advice', adviceText(spec));
       if (metrics === undefined) return feedResponse(exchange, answer, headers);
       if (wantsMetrics) headers.push('x-ms-documentdb-query-metrics', metricsText(metrics));
@@ -116,6 +120,14 @@ function runItemQuery(exchange: Exchange, spec: QuerySpec): Reply {
       if (wantsPlan) headers.push(EXPLAIN, explanationText(answer, metrics));
       return feedResponse(exchange, answer, headers);
     },
+  );
+}
+
+/** The client fails if only some pages say that it needs no plan, and a node of version 3 never says so. */
+function isOptimistic({ request, service }: Exchange): boolean {
+  return (
+    isSet(request, 'x-ms-cosmos-query-optimisticdirectexecute') &&
+    clusterVersionOf(service.engine.account) >= 4
   );
 }
 

@@ -17,7 +17,14 @@ import {
   partitionKeyOf,
 } from '../http/request-headers.ts';
 import { addRequestId } from '../http/request-id.ts';
-import { dataHeaders, emptyResponse, METADATA_CHARGE, pathText, resourceResponse } from '../http/response.ts';
+import {
+  dataHeaders,
+  emptyResponse,
+  METADATA_CHARGE,
+  pathText,
+  resourceResponse,
+  SCRIPT_LOG_HEADER,
+} from '../http/response.ts';
 import { readResponse } from './database-handlers.ts';
 import { markIfDecided } from './deciding.ts';
 import { metadataFeed } from './metadata-feed.ts';
@@ -28,6 +35,9 @@ const KINDS: Readonly<Record<string, { readonly kind: ScriptResourceKind; readon
   triggers: { kind: 'trigger', array: 'Triggers' },
   udfs: { kind: 'userDefinedFunction', array: 'UserDefinedFunctions' },
 };
+
+/** A function cannot be applied to more. */
+const ARGUMENTS_MAX = 65_535;
 
 function kindOf(type: string): { readonly kind: ScriptResourceKind; readonly array: string } {
   const known = KINDS[type];
@@ -113,9 +123,7 @@ function execute(exchange: Exchange): Reply {
   markIfDecided(exchange, execution, [{ kind: 'execute' }]);
   return service.engine.scripts.execute(execution).then((answer) => {
     const headers = dataHeaders(exchange, answer);
-    if (execution.isLogging) {
-      headers.push('x-ms-documentdb-script-log-results', headerText(answer.log));
-    }
+    if (execution.isLogging) headers.push(SCRIPT_LOG_HEADER, headerText(answer.log));
     return { status: 200, headers, body: answer.body };
   });
 }
@@ -134,6 +142,8 @@ function argumentsOf({ request: { body }, service }: Exchange): readonly Json[] 
   if (!imitatesAzure(service)) return [given];
   // Azure passes the body to `apply`, which reads an object's `length` and its numbered members.
   if (!isJsonObject(given) || typeof given.length !== 'number') return [];
+  if (given.length > ARGUMENTS_MAX)
+    throw new DatabaseError('BadRequest', 'The arguments of a stored procedure have too great a length.');
   const length = Math.min(given.length, Object.keys(given).length);
   return Array.from({ length }, (_, place) => given[place] ?? null);
 }

@@ -1,7 +1,8 @@
 import type { ResultHead } from '../../../engine/index.ts';
 import { CATALOGUE, DatabaseError, type ErrorCode } from '../../../errors/index.ts';
 import type { HttpRefusal, HttpResponse } from '../../../runtime/index.ts';
-import { addDecider, commonHeaders, pathText } from './response.ts';
+import { headerText } from './header-text.ts';
+import { addDecider, commonHeaders, pathText, SCRIPT_LOG_HEADER } from './response.ts';
 
 /**
  * Failures in the protocol's form: always a JSON object with a string `message`, or the JS SDK throws a
@@ -30,6 +31,7 @@ export function failureResponse(request: FailedRequest, error: unknown): HttpRes
   if (failure.substatus !== undefined) headers.push('x-ms-substatus', String(failure.substatus));
   const retryMs = failure.retryAfterMs ?? (kind.status === 429 ? RETRY_MS_DEFAULT : undefined);
   if (retryMs !== undefined) headers.push('x-ms-retry-after-ms', String(Math.ceil(retryMs)));
+  if (failure.scriptLog !== undefined) headers.push(SCRIPT_LOG_HEADER, headerText(failure.scriptLog));
   if (head !== undefined) addHead(headers, head);
   const body = {
     code: kind.name,

@@ -17,6 +17,8 @@ const GATEWAY_VERSION = 'version=2.14.0';
 const SERVICE_VERSION = 'version=2.14.0.0';
 const SCHEMA_VERSION = '1.18';
 
+export const SCRIPT_LOG_HEADER = 'x-ms-documentdb-script-log-results';
+
 /** Request units of operations on metadata, which draw on no container's throughput. */
 export const METADATA_CHARGE = { read: 1, feed: 2, write: 4.95, replace: 9.9 } as const;
 

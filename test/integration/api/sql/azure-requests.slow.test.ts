@@ -45,7 +45,10 @@ describe('the .NET client', () => {
     expect(codeOf(await query('SELECT * FROM c', stale))).toBe('200');
     await recreate();
     expect(codeOf(await query('SELECT * FROM c', stale))).toBe('410/1000');
-    expect(codeOf(await send(`GET ${DOCS}`, '', { ...stale, ...FEED }))).toBe('410/1000');
+    expect(codeOf(await send(`GET ${DOCS}`, '', { ...stale, ...FEED }))).toBe('404/1002');
+    const bulk = [{ operationType: 'Upsert', partitionKey: '["p"]', resourceBody: ITEM }];
+    const asBulk = { ...stale, 'x-ms-cosmos-is-batch-request': 'true' };
+    expect(codeOf(await send(`POST ${DOCS}`, bulk, asBulk))).toBe('404/1002');
     expect(codeOf(await query('SELECT * FROM c', { ...stale, [RANGE]: undefined, ...KEY_P }))).toBe('200');
   });
 
@@ -183,6 +186,7 @@ describe('only --strict', () => {
 
   test.each([
     ['Post', 'getContext().getRequest().setBody({})'],
+    ['Post', 'getContext().getResponse().setValue("x", "y")'],
     ['Pre', 'getContext().getResponse()'],
     ['Pre', 'getContext().getRequest().setValue("unknown", 1)'],
   ])('fails a %s-trigger that calls %s', async (triggerType, call) => {
@@ -205,6 +209,33 @@ describe('only --strict', () => {
       return (await send('POST /dbs/d/colls/c/sprocs/s', body, KEY_P)).json;
     });
     expect(answers).toEqual([[body], list]);
+  });
+
+  test('refuses arguments of an impossible length', async () => {
+    const answers = await bothWays(async ({ send }) => {
+      await send('POST /dbs/d/colls/c/sprocs', { id: 's', body: 'function () {}' });
+      return (await send('POST /dbs/d/colls/c/sprocs/s', '{"0":"a","length":1e9}', KEY_P)).status;
+    });
+    expect(answers).toEqual([200, 400]);
+  });
+
+  test.each([
+    [['Upsert'], '200'],
+    [['Upsert', 'Read'], '404/1002'],
+  ])('answers a batch %j with a raised global LSN with %s', async (types, code) => {
+    const operations = types.map((operationType) => ({
+      operationType,
+      id: 'i',
+      ...(operationType === 'Upsert' && { resourceBody: ITEM }),
+    }));
+    const headers = {
+      ...KEY_P,
+      [TOKEN]: '0:-1#9000',
+      'x-ms-cosmos-is-batch-request': 'true',
+      'x-ms-cosmos-batch-atomic': 'true',
+    };
+    const answers = await bothWays(({ send }) => send(`POST ${DOCS}`, operations, headers));
+    expect(answers.map(codeOf)).toEqual(['200', code]);
   });
 });
 

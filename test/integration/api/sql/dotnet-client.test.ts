@@ -130,6 +130,75 @@ test('a trigger for Upsert runs on upserts only', async () => {
   expect((await write('true')).json.x).toBe(1);
 });
 
+test('a procedure that throws keeps its log', async () => {
+  const body = "function () { console.log('step 1'); throw new Error('no'); }";
+  await client.send('POST /dbs/d/colls/c/sprocs', { id: 's', body });
+  const logOf = async (isOn) => {
+    const logging = { ...KEY_P, 'x-ms-documentdb-script-enable-logging': isOn };
+    const { status, headers } = await client.send('POST /dbs/d/colls/c/sprocs/s', [], logging);
+    return [status, headers['x-ms-documentdb-script-log-results']];
+  };
+  expect([await logOf('true'), await logOf('false')]).toEqual([
+    [400, 'step%201'],
+    [400, undefined],
+  ]);
+});
+
+describe('an optimistic query', () => {
+  const OPTIMISTIC = { ...DOTNET, [RANGE]: '0', 'x-ms-cosmos-query-optimisticdirectexecute': 'True' };
+  const RANKED = "SELECT TOP 2 c.id FROM c ORDER BY RANK FullTextScore(c.t, 'red')";
+
+  test('needs no distribution only if it is plain', async () => {
+    await fill(3);
+    const distribution = async (query, headers) =>
+      (await client.query(query, { ...headers, 'x-ms-max-item-count': '1' })).headers[
+        'x-ms-cosmos-query-requiresdistribution'
+      ];
+    expect(await distribution('SELECT * FROM c WHERE c.n >= 0', OPTIMISTIC)).toBe('False');
+    expect(await distribution('SELECT * FROM c', { ...DOTNET, [RANGE]: '0' })).toBeUndefined();
+    for (const query of [
+      '* FROM c ORDER BY c.n',
+      'TOP 2 * FROM c',
+      'DISTINCT c.n FROM c',
+      'VALUE COUNT(1) FROM c',
+    ])
+      expect(await distribution(`SELECT ${query}`, OPTIMISTIC)).toBeUndefined();
+  });
+
+  test('is ranked by the server if its range is the whole container', async () => {
+    for (const [id, t] of Object.entries({ a: 'red car', b: 'red red', c: 'blue' }))
+      await client.upsert({ id, pk: id, t });
+    expect(await client.rows(RANKED, 9, OPTIMISTIC)).toEqual([{ id: 'b' }, { id: 'a' }]);
+    await recreate({}, 30_000);
+    expect((await client.query(RANKED, OPTIMISTIC)).headers['x-ms-substatus']).toBe('1004');
+  });
+});
+
+test('a spatial index on a computed property is refused', async () => {
+  const computedProperties = [{ name: 'place', query: 'SELECT VALUE c.location FROM c' }];
+  const create = async (id, path) =>
+    (
+      await client.send('POST /dbs/d/colls', {
+        ...CONTAINER,
+        id,
+        computedProperties,
+        indexingPolicy: { spatialIndexes: [{ path }] },
+      })
+    ).status;
+  expect([await create('a', '/place/*'), await create('b', '/location/*')]).toEqual([400, 201]);
+});
+
+test('the last result of a batch has the error of a response that is too large', async () => {
+  await client.upsert({ id: 'i', text: 'x'.repeat(1 << 20) });
+  const batch = { ...KEY_P, 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true' };
+  const { json } = await client.send(
+    `POST ${DOCS}`,
+    Array(10).fill({ operationType: 'Read', id: 'i' }),
+    batch,
+  );
+  expect(json.map(({ statusCode }) => statusCode)).toEqual([...Array(9).fill(424), 413]);
+});
+
 test('responses report quota, usage and shared throughput', async () => {
   await fill(2);
   const { headers } = await client.upsert({ id: 'i' });
