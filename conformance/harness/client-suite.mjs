@@ -35,6 +35,12 @@ export const DEPLOYMENTS = {
 export const FEATURE_DEPLOYMENTS = {
   features: { options: { allVersionsFeed: true }, scenarios: ['history', 'policies', 'indexes'] },
   'features-workers': { options: { workers: 2 }, scenarios: ['indexes'] },
+  limited: { options: { rateLimit: true }, scenarios: ['buckets'] },
+  partitions: {
+    clusterFlags: ['--write=single', '--shards=2'],
+    account: { perPartitionFailover: true },
+    scenarios: ['ranges'],
+  },
 };
 const ROUTES = {
   split: '/split',
@@ -105,10 +111,12 @@ export async function runScenarios({ on, deployments, isSelected }, client) {
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1);
     console.log(failure ? `FAILED ${title}: ${failure}` : `passed ${title} (${seconds} s)`);
   };
-  for (const [name, { options, clusterFlags, scenarios, isSecure }] of Object.entries(deployments)) {
+  for (const [name, { options, clusterFlags, account, scenarios, isSecure }] of Object.entries(deployments)) {
     const selected = scenarios.filter(isSelected);
     if ((on !== undefined && on !== name) || selected.length === 0) continue;
-    const server = await (clusterFlags ? startLocalCluster(clusterFlags) : start(options));
+    const server = await (clusterFlags
+      ? startLocalCluster(clusterFlags, undefined, account)
+      : start(options));
     const variables = { ...env, ...serverVariables(server, isSecure), ...prepare?.(server) };
     for (const scenario of selected) {
       if (scenario === 'first') await report('first program', () => runFirst(first, server, variables));
@@ -178,16 +186,30 @@ async function run(command, server, variables, onLine) {
   }
 }
 
-async function changeServer({ management }, request) {
+async function changeServer({ management, resourceId }, request) {
   const [, action, subject] = /^(\w+) ?(.*)$/.exec(request);
   const body = subject === '' ? {} : { [subject.includes('/') ? 'container' : 'region']: subject };
-  const headers = { 'content-type': 'application/json' };
-  const response = await fetch(new URL(ROUTES[action], management), {
-    method: 'POST',
-    headers,
-    body: subject.startsWith('{') ? subject : JSON.stringify(body),
+  const { path, ...sent } =
+    action === 'buckets'
+      ? bucketsRequest(resourceId, subject)
+      : {
+          path: ROUTES[action],
+          method: 'POST',
+          body: subject.startsWith('{') ? subject : JSON.stringify(body),
+        };
+  const response = await fetch(new URL(path, management), {
+    ...sent,
+    headers: { 'content-type': 'application/json' },
   });
   const text = await response.text();
   if (!response.ok || text.includes('"isDone":false'))
     throw new Error(`${request}: ${response.status} ${text}`);
+}
+
+/** Gives bucket 1 a hundredth of the container's throughput. Only the resource provider has a call for that. */
+function bucketsRequest(resourceId, container) {
+  const owner = `${resourceId}/sqlDatabases/${container.replace('/', '/containers/')}`;
+  const resource = { throughput: 12_000, throughputBuckets: [{ id: 1, maxThroughputPercentage: 1 }] };
+  const path = `${owner}/throughputSettings/default?api-version=2025-10-15`;
+  return { path, method: 'PUT', body: JSON.stringify({ properties: { resource } }) };
 }

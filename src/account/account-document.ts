@@ -1,6 +1,6 @@
 import type { JsonObject } from '../base/index.ts';
 import type { AccountState, RegionRecord } from './state.ts';
-import { isDraining, readRegions, writeRegions } from './topology/region-roles.ts';
+import { failsOverByRange, isDraining, readRegions, writeRegions } from './topology/region-roles.ts';
 
 export interface RegionEndpoint {
   /** The region's name. */
@@ -70,7 +70,7 @@ export function accountDocument(state: AccountState, endpoints: readonly RegionE
     continuousBackupEnabled: (state.historyMinutes ?? 0) > 0,
     disableCrossRegionalHedging: false,
     enableNRegionSynchronousCommit: false,
-    enablePerPartitionFailoverBehavior: false,
+    enablePerPartitionFailoverBehavior: failsOverByRange(state),
     userReplicationPolicy: ONE_REPLICA,
     systemReplicationPolicy: ONE_REPLICA,
     readPolicy: { primaryReadCoefficient: 1, secondaryReadCoefficient: 1 },

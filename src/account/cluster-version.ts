@@ -3,6 +3,7 @@
  * rises once every node announces a higher one, and from then on keeps older nodes out. So code writes a new
  * format only if `clusterVersionOf(account)` has reached the version that introduced it.
  */
+import { DatabaseError } from '../errors/index.ts';
 import type { AccountState } from './state.ts';
 
 /** This release's version, and the minor number of the package. */
@@ -24,4 +25,10 @@ export function namesOfVersion(version: number): readonly string[] {
 export function clusterVersionOf({ features = [] }: Versioned): number {
   const latest = features.findLast((name) => name.startsWith(PREFIX));
   return latest === undefined ? 1 : Number(latest.slice(PREFIX.length));
+}
+
+/** For a setting that an older node would ignore. @throws DatabaseError `Conflict` */
+export function demandClusterVersion(account: Versioned, version: number, setting: string): void {
+  if (clusterVersionOf(account) < version)
+    throw new DatabaseError('Conflict', `Set ${setting} once all nodes of the cluster are upgraded.`);
 }

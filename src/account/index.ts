@@ -42,6 +42,7 @@ export {
   sourceOf,
 } from './commands/secondary-indexes.ts';
 export { demandProvisioned, SERVERLESS_RATE } from './commands/serverless.ts';
+export { bucketsField } from './commands/throughput-buckets.ts';
 export { demandWithinThroughputLimit, NO_THROUGHPUT_LIMIT } from './commands/throughput-limit.ts';
 export { regionsTrimmedPast, type TrimCommand } from './commands/trims.ts';
 export {
@@ -233,6 +234,7 @@ export {
 } from './topology/region-name.ts';
 export {
   demandWriteRole,
+  failsOverByRange,
   findRegion,
   hasAllAnswered,
   isDraining,

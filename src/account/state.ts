@@ -16,25 +16,17 @@ import type {
   Model,
   ScriptDefinition,
   Throughput,
+  ThroughputBucket,
 } from '../resource/index.ts';
 import type { FailoverReport } from './failover-report.ts';
 import type { IndexBuild, IndexGap } from './index-progress.ts';
 import type { GeoFence } from './security/geo-fence.ts';
 import type { Security } from './security/security.ts';
+import type { Topology } from './topology/topology-kinds.ts';
+
+export type { Topology };
 
 export type ConsistencyLevel = 'Strong' | 'BoundedStaleness' | 'Session' | 'ConsistentPrefix' | 'Eventual';
-
-/** Which pairs of regions replicate directly; writes between other pairs are relayed. */
-export type Topology =
-  /** Chosen from the account's consistency level and the distances between regions. */
-  | { readonly kind: 'auto' }
-  | { readonly kind: 'mesh' }
-  /** Every region links to `hub`, by default the first region. */
-  | { readonly kind: 'star'; readonly hub?: string }
-  /** Each region links to the next, in failover-priority order. */
-  | { readonly kind: 'chain' }
-  /** A minimum spanning tree, weighted by distance where the regions' locations are known. */
-  | { readonly kind: 'tree' };
 
 export interface RegionRecord {
   readonly name: string;
@@ -293,6 +285,8 @@ export interface OfferRecord {
   readonly resourceRid: string;
   readonly throughput: Throughput;
   readonly maxThroughputEverProvisioned: number;
+  /** Only in a container's offer, and from cluster version 4 on. */
+  readonly buckets?: readonly ThroughputBucket[];
 }
 
 /** A stored procedure, trigger or function of a container. */
@@ -402,6 +396,8 @@ export interface AccountState {
   readonly failovers?: readonly FailoverReport[];
   /** Whether a lost write region is replaced without operator action. */
   readonly automaticFailover: boolean;
+  /** From cluster version 4 on; read it through `failsOverByRange`. */
+  readonly perPartitionFailover?: boolean;
   /** Whether provisioned throughput is enforced; undefined leaves that to `--rate-limit`. */
   readonly rateLimit?: boolean;
   /** See commands/serverless.ts. */

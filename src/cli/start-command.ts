@@ -144,7 +144,7 @@ function describeFailure(error: unknown, options: StartOptions): string {
   if (code === 'EACCES' && port !== undefined)
     return `port ${port} may not be opened by this user; choose one from 1024 on`;
   if (code === 'EADDRNOTAVAIL' && options.settings.regionHosts !== undefined)
-    return `--region-hosts needs the addresses ${options.settings.regionHosts.join(', ')}, which this machine lacks`;
+    return `--region-hosts needs the addresses ${options.settings.regionHosts.join(', ')} on this machine`;
   if (code === 'EADDRNOTAVAIL') return `this machine has no address ${options.host}; see --host`;
   return `cannot start: ${messageOf(error)}`;
 }

@@ -1,9 +1,15 @@
 /**
- * Detects the loss of an account's only write region, or of a home, and replaces it if automatic failover is
- * on. It never fails back by itself.
+ * Detects the loss of an account's only write region, or of a home, and replaces it if automatic or
+ * per-partition failover is on. It never fails back by itself.
  */
 
-import { type Directory, regionsWithHomes, servingRegions, writeRegions } from '../account/index.ts';
+import {
+  type Directory,
+  failsOverByRange,
+  regionsWithHomes,
+  servingRegions,
+  writeRegions,
+} from '../account/index.ts';
 import type { RegionMetrics, RegionStatus } from '../api/management/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { Cancel, Runtime } from '../runtime/index.ts';
@@ -96,7 +102,7 @@ export class AutomaticFailover {
    */
   async lostWriter(): Promise<string | undefined> {
     const { state } = this.#options.directory;
-    if (!state.automaticFailover || state.handover !== null) return undefined;
+    if (!(state.automaticFailover || failsOverByRange(state)) || state.handover !== null) return undefined;
     const hasOneWriter = writeRegions(state).length <= 1;
     // Roles belong to the account, so a shard of a multi-write account cannot name a write region.
     if (hasOneWriter && state.multipleWriteRegions && state.shard !== undefined) return undefined;

@@ -26,6 +26,8 @@ export interface RequestContext {
   readonly consistency?: ConsistencyLevel;
   /** Low-priority requests are rate limited first. */
   readonly priority?: 'Low';
+  /** The id of the throughput bucket that limits the request, if the container has such a bucket. */
+  readonly bucket?: number;
   /** Forwards a `scan`, `readMany`, `readRetry` or `logHeads` to the named region, and no other operation. */
   readonly servedBy?: string | undefined;
   /** Makes a `transact`, `scan` or `readMany` linearizable with the other operations that have this flag. */

@@ -56,7 +56,7 @@ export type SnapshotRead =
   | { readonly kind: 'close'; readonly bill?: SnapshotBill };
 
 /** The partition's part of the page's charge. */
-export interface SnapshotBill extends Pick<OpenRequest, 'epkRange' | 'priority'> {
+export interface SnapshotBill extends Pick<OpenRequest, 'epkRange' | 'priority' | 'bucket'> {
   readonly charge: number;
 }
 

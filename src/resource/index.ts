@@ -215,6 +215,7 @@ export {
   throughputOfOffer,
   throughputRate,
 } from './throughput.ts';
+export { isBucketId, parseBuckets, type ThroughputBucket } from './throughput-buckets.ts';
 export type {
   ContainerDefinition,
   EffectivePartitionKey,

@@ -151,7 +151,7 @@ test('a failed procedure has its log, and an optimistic query needs no distribut
     id: 's',
     body: "function () { console.log('one'); throw new Error('no'); }",
   });
-  expect(await line.send(withTokens(STEPS.scripts[0], { 62: true }))).toMatchObject({
+  expect(await line.send(withTokens(STEPS.scripts[0], { 5: undefined, 62: true }))).toMatchObject({
     status: 400,
     log: 'one',
   });
@@ -162,7 +162,10 @@ test('a failed procedure has its log, and an optimistic query needs no distribut
     Buffer.of(text.length, 0, 0, 0),
     text,
   ]);
-  expect(await line.send(withTokens(plain, { 200: true }))).toMatchObject({ status: 200, [0x66]: 0 });
+  expect(await line.send(withTokens(plain, { 5: undefined, 200: true }))).toMatchObject({
+    status: 200,
+    requiresDistribution: 0,
+  });
 });
 
 test('a region that is offline sends writers on with 403/3, and readers with 403/1008', async () => {

@@ -34,6 +34,7 @@ const NAMES = {
   53: 'requestId',
   58: 'localLsn',
   62: 'session',
+  102: 'requiresDistribution',
 };
 
 /** The tokens of a head: id, value, and the bytes of the whole token. */

@@ -3,8 +3,9 @@ import com.azure.cosmos.models.*;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Function;
 
-/** Scenarios of `Scenarios` for a server that keeps all versions of every container's items. */
+/** Scenarios of `Scenarios` for servers with further settings. */
 final class Features {
     static CosmosAsyncContainer create(CosmosContainerProperties properties) {
         Scenarios.database.createContainer(properties, ThroughputProperties.createManualThroughput(400)).block();
@@ -66,6 +67,28 @@ final class Features {
 
         container.replaceThroughput(ThroughputProperties.createAutoscaledThroughput(4_000)).block();
         Suite.check(container.readThroughput().block().getProperties().getAutoscaleMaxThroughput(), 4_000);
+    }
+
+    /** A bucket has a hundredth of the throughput, and other requests do not notice it. */
+    static void buckets() throws Exception {
+        Suite.ask("buckets " + Scenarios.path);
+        var builder = new CosmosClientBuilder().endpoint(Suite.ENDPOINT).key(Suite.KEY)
+            .throttlingRetryOptions(new ThrottlingRetryOptions().setMaxRetryAttemptsOnThrottledRequests(0));
+        var container = (Scenarios.isGateway ? builder.gatewayMode() : builder).buildAsyncClient()
+            .getDatabase(Scenarios.database.getId()).getContainer("c");
+        container.enableServerThroughputControlGroup(new ThroughputControlGroupConfigBuilder().groupName("one").throughputBucket(1).build());
+        Function<CosmosItemRequestOptions, Integer> substatusOf = options -> {
+            try {
+                for (int n = 0; n < 3; n++) container.upsertItem(Map.of("id", "a", "pk", "a", "t", "x".repeat(100_000)), options).block();
+                return 0;
+            } catch (CosmosException error) {
+                return error.getSubStatusCode();
+            }
+        };
+        var inBucket = new CosmosItemRequestOptions();
+        inBucket.setThroughputControlGroupName("one");
+        Suite.eventually(() -> substatusOf.apply(inBucket), 3212);
+        Suite.check(substatusOf.apply(new CosmosItemRequestOptions()), 0);
     }
 
     static void indexes() throws Exception {

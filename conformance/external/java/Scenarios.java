@@ -55,6 +55,9 @@ public class Scenarios {
                 case "history" -> Features.history();
                 case "policies" -> Features.policies();
                 case "indexes" -> Features.indexes();
+                case "buckets" -> Features.buckets();
+                case "ranges" -> Ranges.failOver();
+                case "recreated" -> Ranges.recreate();
                 case "faults" -> faults();
                 case "outage" -> outage();
                 case "failover" -> failover();

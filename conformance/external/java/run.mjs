@@ -26,7 +26,7 @@ const MULTI_WRITE = [
   'outage',
 ];
 const DEPLOYMENTS = {
-  default: { options: {}, scenarios: ['first', 'table', 'trust', ...MULTI_WRITE] },
+  default: { options: {}, scenarios: ['first', 'table', 'trust', 'recreated', ...MULTI_WRITE] },
   single: { options: { write: 'single' }, scenarios: ['failover'] },
   distant: { options: { latency: 100 }, scenarios: ['session', 'leases'] },
   workers: { options: { workers: 2 }, scenarios: MULTI_WRITE },

@@ -1,5 +1,7 @@
 """`scenarios.py sync|async SCENARIO`; see harness/client-suite.mjs. Both clients run the same coroutines."""
 import asyncio
+import json
+import logging
 import os
 import sys
 import uuid
@@ -245,6 +247,80 @@ async def failover(client):
     forced = ["quiesce", "kill North Europe", "offline North Europe"]
     back = ["start North Europe", "online North Europe", "quiesce"]
     await survive(client, ["failover North Europe"], forced, back)
+
+
+async def buckets(client):
+    """The client's own retries outlast a bucket, which other requests do not notice."""
+    container, path = await new_container(client)
+    ask(f"buckets {path}")
+    # The offer keeps its buckets through the client's own change of throughput.
+    await call(container.replace_throughput, 12000)
+
+    async def refusals(**options):
+        seen = set()
+
+        def note(response):
+            if response.http_response.status_code == 429:
+                seen.add(response.http_response.headers["x-ms-substatus"])
+
+        for _ in range(2):
+            await call(container.upsert_item, {"id": "a", "pk": "a", "t": "x" * 100_000}, raw_response_hook=note, **options)
+        return seen
+
+    await eventually(lambda: refusals(throughput_bucket=1), {"3212"})
+    check(await refusals(throughput_bucket=2), set())
+    check(await refusals(), set())
+
+
+async def ranges(client):
+    """Two shards have one range each, and one shard fails over."""
+    # The client warns of each step, and of each request for which it finds no range.
+    logging.disable(logging.WARNING)
+    container, _ = await new_container(client)
+    script = {"id": "add", "body": "function (item) { __.upsertDocument(__.getSelfLink(), item); }"}
+    await call(container.scripts.create_stored_procedure, script)
+    names = {one["databaseAccountEndpoint"]: one["name"] for one in (await account_of(client)).ReadableLocations}
+
+    async def routes():
+        """For each range, the regions that its writes were sent to."""
+        found = {}
+        for n in range(8):
+            asked = set()
+
+            def note(request):
+                if "/docs" in request.http_request.url:
+                    asked.update(name for endpoint, name in names.items() if request.http_request.url.startswith(endpoint))
+
+            item = {"id": f"{n:03}", "pk": f"p{n}", "n": n}
+            written = await call(container.upsert_item, item, raw_request_hook=note)
+            await call(container.execute_item_batch, [("upsert", (item,))], item["pk"], raw_request_hook=note)
+            found.setdefault(written.get_response_headers()["x-ms-documentdb-partitionkeyrangeid"], set()).update(asked)
+            check((await call(container.read_item, item["id"], item["pk"]))["n"], n)
+        return sorted(sorted(regions) for regions in found.values())
+
+    async def check_routes(*expected):
+        # The first round teaches the client.
+        await routes()
+        check(await routes(), [[region] for region in expected])
+        # The client looks for no range for a procedure, or for a key that Python takes as false.
+        for key in [0, "", False, "p0", "p1", "p2", "p3"]:
+            arguments = {"parameters" if IS_ASYNC else "params": [{"id": "s", "pk": key}]}
+            await call(container.scripts.execute_stored_procedure, "add", partition_key=key, **arguments)
+            await call(container.delete_item, "s", key)
+        check(await listed(query(container, "SELECT VALUE c.n FROM c ORDER BY c.id")), list(range(8)))
+
+    await check_routes("West US", "West US")
+    west = json.dumps({"region": "West US", "shard": 0})
+    for request in ["quiesce", f"offline {west}"]:
+        ask(request)
+    await check_routes("North Europe", "West US")
+    for request in [f"online {west}", "quiesce", f"failover {west}"]:
+        ask(request)
+    await check_routes("West US", "West US")
+
+
+async def account_of(client):
+    return await (client._get_database_account() if IS_ASYNC else call(client.get_database_account))
 
 
 async def lifecycle(_):

@@ -52,6 +52,7 @@ import { createScript, deleteScript, replaceScript } from './scripts.ts';
 import { reportOnIndex, withoutIndex, withSource } from './secondary-indexes.ts';
 import { checkServerless } from './serverless.ts';
 import { beginSplit, finishSplit, holdSplit, reportSplit } from './splits.ts';
+import { bucketsField } from './throughput-buckets.ts';
 import { checkThroughputLimit } from './throughput-limit.ts';
 import { decideTrim } from './trims.ts';
 import { truncateContainer } from './truncate-container.ts';
@@ -124,6 +125,7 @@ function decideAny(view: AccountView, command: Command): Decision {
     case 'changeGeoFences':
     case 'changeThroughputLimit':
     case 'changeHistory':
+    case 'changePerPartitionFailover':
     case 'beginWriteModeChange':
     case 'changeWriteMode':
       return decidePolicy(view.state, command);
@@ -385,6 +387,7 @@ function replaceOffer(view: AccountView, command: Of<'replaceOffer'>): Decision<
     ...old,
     ...stamp(state, command),
     throughput,
+    ...bucketsField(state, old, command.buckets),
     maxThroughputEverProvisioned: Math.max(old.maxThroughputEverProvisioned, rate),
   };
   return { change: { ...step(state), offers: { put: [result] } }, result };

@@ -1,5 +1,11 @@
 import type { Origin } from '../../causality/index.ts';
-import type { ContainerDefinition, Model, ScriptDefinition, Throughput } from '../../resource/index.ts';
+import type {
+  ContainerDefinition,
+  Model,
+  ScriptDefinition,
+  Throughput,
+  ThroughputBucket,
+} from '../../resource/index.ts';
 import type { HomeCommand } from '../deciders/home-commands.ts';
 import type { TakeoverCommand } from '../deciders/takeovers.ts';
 import type { FailoverReport } from '../failover-report.ts';
@@ -129,6 +135,8 @@ export type Command =
       readonly kind: 'replaceOffer';
       readonly rid: string;
       readonly throughput: Throughput;
+      /** Undefined keeps those that the offer has. */
+      readonly buckets?: readonly ThroughputBucket[] | undefined;
       readonly ifMatch?: string | undefined;
       /** The resource's storage size in GB, which raises its minimum throughput. */
       readonly storedGb?: number;
@@ -344,6 +352,7 @@ export interface CommandResults {
   readonly changeGeoFences: undefined;
   readonly changeThroughputLimit: undefined;
   readonly changeHistory: undefined;
+  readonly changePerPartitionFailover: undefined;
   readonly beginWriteModeChange: undefined;
   readonly changeWriteMode: undefined;
   readonly markWiped: undefined;

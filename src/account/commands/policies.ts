@@ -1,6 +1,7 @@
-/** Commands that change the policies of an account: access, geo-fences, throughput, history, write mode. */
+/** Commands that change the policies of an account: access, geo-fences, throughput, history, writes. */
 
 import { DatabaseError } from '../../errors/index.ts';
+import { demandClusterVersion } from '../cluster-version.ts';
 import { checkConsistencyPolicy } from '../consistency-policy.ts';
 import type { AccountChange } from '../directory/account-change.ts';
 import type { GeoFence } from '../security/geo-fence.ts';
@@ -18,6 +19,7 @@ export type PolicyCommand =
   | { readonly kind: 'changeGeoFences'; readonly geoFences: readonly GeoFence[] }
   | { readonly kind: 'changeThroughputLimit'; readonly limit: number }
   | { readonly kind: 'changeHistory'; readonly minutes: number }
+  | { readonly kind: 'changePerPartitionFailover'; readonly isOn: boolean }
   /** Pauses writes by a handover from the first region to itself. `cancelHandover` resumes them. */
   | { readonly kind: 'beginWriteModeChange'; readonly isMultiple: boolean }
   /** Every region gets the role that the new mode implies, unless the command `keepsRoles`. */
@@ -39,6 +41,10 @@ function fieldsOf(
 ): NonNullable<AccountChange['fields']> {
   if (command.kind === 'changeGeoFences') return { geoFences: command.geoFences };
   if (command.kind === 'changeThroughputLimit') return { totalThroughputLimit: command.limit };
+  if (command.kind === 'changePerPartitionFailover') {
+    demandClusterVersion(state, 4, 'per-partition failover');
+    return { perPartitionFailover: command.isOn };
+  }
   if (command.kind === 'changeSecurity') {
     const old = securityOf(state);
     if (command.security.mongo) checkMongoAccess(state, command.security.mongo);

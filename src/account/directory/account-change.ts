@@ -68,6 +68,7 @@ export interface AccountChange {
       | 'purged'
       | 'droppedDatabases'
       | 'automaticFailover'
+      | 'perPartitionFailover'
     >
   >;
   /** The shards that changed or were added, by number. Only a removal has `fields.shards` instead. */

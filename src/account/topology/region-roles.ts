@@ -64,6 +64,11 @@ export function takesWrites(state: AccountState, name: string): boolean {
   return region.role !== 'read' && region.nextRole !== 'read';
 }
 
+/** Whether clients are told that a partition key range may have a write region of its own. */
+export function failsOverByRange({ perPartitionFailover, multipleWriteRegions }: AccountState): boolean {
+  return perPartitionFailover === true && !multipleWriteRegions;
+}
+
 /** A role as status routes spell it. */
 export type ShownRole = 'readWrite' | 'write' | 'read';
 

@@ -10,7 +10,14 @@ import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 
-const RATE_SETTINGS = ['rateLimit', 'burstCapacity'] as const;
+/** The command for each setting that is true or false. */
+const SWITCHES: Readonly<Record<string, (isOn: boolean) => Command>> = {
+  automaticFailover: (isOn) => ({ kind: 'changeAutomaticFailover', isOn }),
+  perPartitionFailover: (isOn) => ({ kind: 'changePerPartitionFailover', isOn }),
+  balancing: (isOn) => ({ kind: 'changeBalancing', isOn }),
+  rateLimit: (isOn) => ({ kind: 'changeRateLimiting', setting: 'rateLimit', isOn }),
+  burstCapacity: (isOn) => ({ kind: 'changeRateLimiting', setting: 'burstCapacity', isOn }),
+};
 
 /** The body of `GET /account`: the settings that all regions share. */
 export function accountBody(state: AccountState): JsonObject {
@@ -24,6 +31,7 @@ export function accountBody(state: AccountState): JsonObject {
     consistency: { ...consistency },
     quorum: { epoch: quorum.epoch, regions: quorum.origins.map((origin) => nameOfOrigin(state, origin)) },
     topology: { ...topology },
+    ...(state.perPartitionFailover && { perPartitionFailover: true }),
     ...(state.balancing !== undefined && { balancing: state.balancing }),
     ...(state.serverless && { serverless: true }),
     ...(state.rateLimit !== undefined && { rateLimit: state.rateLimit }),
@@ -42,13 +50,13 @@ export function nameOfOrigin({ regions }: AccountState, origin: Origin): string 
  */
 export function accountCommands(body: Json | undefined, state: AccountState): Command[] {
   if (!isJsonObject(body)) throw new DatabaseError('BadRequest', 'The body must be a JSON object.');
-  const { consistency, topology, regions, automaticFailover, balancing, unsafeBounds, ...unknown } = body;
-  const [stranger] = Object.keys(unknown).filter((key) => !RATE_SETTINGS.some((name) => name === key));
+  const { consistency, topology, regions, unsafeBounds, ...others } = body;
+  const stranger = Object.keys(others).find((key) => !Object.hasOwn(SWITCHES, key));
   if (stranger !== undefined) {
     throw new DatabaseError(
       'BadRequest',
       `'${stranger}' cannot be changed; consistency, topology, the order of regions, automaticFailover, ` +
-        'balancing, rateLimit and burstCapacity can.',
+        'perPartitionFailover, balancing, rateLimit and burstCapacity can.',
     );
   }
   const names = state.regions.map(({ name }) => name);
@@ -60,22 +68,11 @@ export function accountCommands(body: Json | undefined, state: AccountState): Co
       regions: regions.map((name) => spellingAmong(names, String(name))),
     });
   }
-  if (automaticFailover !== undefined) {
-    if (typeof automaticFailover !== 'boolean') {
-      throw new DatabaseError('BadRequest', 'automaticFailover must be true or false.');
-    }
-    commands.push({ kind: 'changeAutomaticFailover', isOn: automaticFailover });
-  }
-  if (balancing !== undefined) {
-    if (typeof balancing !== 'boolean')
-      throw new DatabaseError('BadRequest', 'balancing must be true or false.');
-    commands.push({ kind: 'changeBalancing', isOn: balancing });
-  }
-  for (const setting of RATE_SETTINGS) {
+  for (const [setting, commandFor] of Object.entries(SWITCHES)) {
     const isOn = body[setting];
     if (isOn === undefined) continue;
     if (typeof isOn !== 'boolean') throw new DatabaseError('BadRequest', `${setting} must be true or false.`);
-    commands.push({ kind: 'changeRateLimiting', setting, isOn });
+    commands.push(commandFor(isOn));
   }
   if (consistency !== undefined) {
     const isUnsafe = unsafeBounds === true;

@@ -10,12 +10,15 @@ const GO = /azsdk-go-azcosmos\//;
 /** The `database/sql` driver gocosmos sends the default of Go's HTTP library. */
 const GOCOSMOS = /^Go-http-client\//;
 const JAVA = /azsdk-java-cosmos\//;
+const JAVA_FROM_4_79 = /azsdk-java-cosmos\/(?![0-3]\.|4\.(?:[0-6]?\d|7[0-8])\.)/;
 const JAVASCRIPT = /azure-cosmos-js\//;
 const JAVASCRIPT_FROM_4 = /azure-cosmos-js\/(?![0-3]\.)/;
 const JAVASCRIPT_BEFORE_4_10_1 = /azure-cosmos-js\/(?:[0-3]\.|4\.\d\.|4\.10\.0)/;
 const JAVASCRIPT_BEFORE_4_10_4 = /azure-cosmos-js\/(?:[0-3]\.|4\.\d\.|4\.10\.[0-3]\b)/;
 /** The asynchronous client appends `-async`. */
 const PYTHON = /azsdk-python-cosmos/;
+/** It ends with flags in hexadecimal, whose lowest bit says that it knows of per-partition failover. */
+const PYTHON_BY_RANGE = /azsdk-python-cosmos.*\| F[\dA-F]*[13579BDF]$/;
 const RUST = /azsdk-rust-cosmos/;
 const RUST_BEFORE_1 = /azsdk-rust-(?:data_)?cosmos\/0\./;
 const TABLES_JAVASCRIPT = /azsdk-js-/;
@@ -36,7 +39,7 @@ const TRAITS = {
   requiresReplicaHeaders: [RUST_BEFORE_1],
   /** In direct mode, decodes one frame from each TLS record, and adds the range id to a session token. */
   needsSeparateFrames: [JAVA],
-  /** Asks a recreated container for the ranges of the deleted one, unless it is told (address-handlers.ts). */
+  /** Asks a recreated container for the deleted one's ranges, unless it is told (address-handlers.ts). */
   keepsDeletedRanges: [DOTNET],
   /** Mixes a deleted container's session tokens into its successor's, unless a response has a `_self`. */
   filesTokensBySelf: [PYTHON],
@@ -52,6 +55,10 @@ const TRAITS = {
   movesWithSession: [DOTNET],
   /** Sends a write again after a lost reply, or to hedge it, always with the same activity id. */
   repeatsWrites: [DOTNET],
+  /** After 403/3, tries the other regions, and remembers the range's write region (range-writers.ts). */
+  followsRanges: [JAVA_FROM_4_79, PYTHON_BY_RANGE],
+  /** Finds no range for a partition key such as 0, `false` or the empty text, and then throws at 403/3. */
+  missesFalsyKeys: [PYTHON],
 
   // The change feed
 

@@ -29,6 +29,7 @@ import { isBriefOutage, retriedAs } from './http/brief-outages.ts';
 import type { ClientOrigin, Exchange, Reply, Service } from './http/exchange.ts';
 import { failureResponse, headOfFailure, refusalResponse } from './http/failure.ts';
 import { methodNotAllowed } from './http/method.ts';
+import { redirectToRangeWriter } from './http/range-writers.ts';
 import { redirecting } from './http/refusal.ts';
 import { withReplicaHeaders } from './http/replica-headers.ts';
 import { faultTargetOf } from './http/request-subject.ts';
@@ -182,6 +183,7 @@ function dispatch(exchange: Exchange): Reply {
   checkEtagOwner(exchange);
   checkReplica(exchange);
   checkRangeOwner(exchange);
+  redirectToRangeWriter(exchange);
   switch (exchange.route.kind) {
     case 'item':
       return handleItem(exchange);

@@ -1,4 +1,4 @@
-/** The server of one `start()`. It takes orders on its standard input, and answers each with a line of JSON. */
+/** The server of one `start()`. It reads orders on its standard input, and answers each with a JSON line. */
 import type { ChildProcess } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { createInterface } from 'node:readline';

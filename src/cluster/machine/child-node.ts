@@ -18,8 +18,8 @@ import {
   latencyOf,
   listenApis,
   listenSql,
-  regionHostOf,
   openTelemetry,
+  regionHostOf,
 } from '../../deployment/index.ts';
 import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';

@@ -29,6 +29,7 @@ export function offerBody(state: AccountState, offer: OfferRecord): JsonObject {
       incrementPercent === undefined ? {} : { autoUpgradePolicy: { throughputPolicy: { incrementPercent } } };
     content.offerAutopilotSettings = { maxThroughput, ...upgrade };
   }
+  if (offer.buckets?.length) content.throughputBuckets = [...offer.buckets];
   const container = state.containers[offer.resourceRid];
   if (container !== undefined && rangesOf(container).length < rangesNeeded(throughputRate(throughput))) {
     content.isOfferReplacePending = true;

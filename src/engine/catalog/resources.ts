@@ -3,6 +3,7 @@
 import {
   type AccountState,
   accessOf,
+  bucketsField,
   type Command,
   type CommandResult,
   type ContainerRecord,
@@ -17,7 +18,7 @@ import {
   secondaryIndexFields,
   writeRegionFor,
 } from '../../account/index.ts';
-import type { JsonObject } from '../../base/index.ts';
+import { isJsonObject, type JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import type { IndexFigures } from '../../index/index.ts';
 import { conversionPercent } from '../../partition/index.ts';
@@ -32,6 +33,7 @@ import {
   type Model,
   migratedThroughput,
   normalizeContainer,
+  parseBuckets,
   refuseIgnoredSettings,
   selfLink,
   type Throughput,
@@ -360,8 +362,14 @@ class AccountResources implements Resources {
       migrateTo === undefined
         ? throughputOfOffer(body)
         : migratedThroughput(offer.throughput, migrateTo, offer.maxThroughputEverProvisioned);
-    const timeMs = this.#runtime.nowMs();
-    const record = await this.#execute({ kind: 'replaceOffer', rid: offer.rid, throughput, ifMatch, timeMs });
+    // The account directory checks the buckets too, but that of an older release would drop them in silence.
+    const buckets = bucketsField(
+      this.#state,
+      offer,
+      parseBuckets(isJsonObject(body.content) ? body.content : {}),
+    );
+    const change = { rid: offer.rid, throughput, ...buckets, ifMatch, timeMs: this.#runtime.nowMs() };
+    const record = await this.#execute({ kind: 'replaceOffer', ...change });
     return offerBody(this.#state, record);
   }
 }

@@ -102,7 +102,7 @@ export function billOtherShards(
 function openRemote(
   {
     handle,
-    request: { path, sessionToken, consistency, priority },
+    request: { path, sessionToken, consistency, priority, bucket },
     withUnindexed,
     transaction,
     waitsForBudget,
@@ -121,6 +121,7 @@ function openRemote(
     ...(consistency && { consistency }),
     ...(transaction && { transaction }),
     ...(priority && { priority }),
+    ...(bucket && { bucket }),
     ...(waitsForBudget && { waitsForBudget }),
     ...(cells && { cells }),
   });

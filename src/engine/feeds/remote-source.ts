@@ -135,8 +135,8 @@ export class RemoteSource implements QuerySource {
 
   /** Does not wait: a snapshot expires if this message is lost. */
   async close(): Promise<void> {
-    const { epkRange, priority } = this.#request;
-    const bill = { charge: this.due, epkRange, ...(priority && { priority }) };
+    const { epkRange, priority, bucket } = this.#request;
+    const bill = { charge: this.due, epkRange, ...(priority && { priority }), ...(bucket && { bucket }) };
     this.#read({ kind: 'close', ...(this.due > 0 && { bill }) }).catch(() => undefined);
   }
 

@@ -202,12 +202,12 @@ export class OperationRunner {
   /** Returns the admitted writes by their position. The refusals of the others go to `results`. */
   #admitEach(request: BulkRequest, startMs: number, results: BulkWriteResult[]): Map<number, Running> {
     const { runtime, meter, governor } = this.#options;
-    const { path, priority, writes, stopsAtFailure } = request;
+    const { path, priority, bucket, writes, stopsAtFailure } = request;
     const [admitted, nowMs] = [new Map<number, Running>(), runtime.monotonicMs()];
     for (const [at, write] of writes.entries()) {
       const { kind, partitionKey } = write;
       const running = { meter: meter.of(kind), startMs, isRead: false, key: partitionKey, ticket: undefined };
-      const charged = { path, partitionKey, ...(priority && { priority }) };
+      const charged = { path, partitionKey, ...(priority && { priority }), ...(bucket && { bucket }) };
       try {
         const isWhole = write.kind === 'create' || write.kind === 'upsert';
         const ticket = governor?.admit(kind, isWhole ? { body: write.body, ...charged } : charged, nowMs);

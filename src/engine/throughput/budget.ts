@@ -1,3 +1,5 @@
+import type { ThroughputBucket } from '../../resource/index.ts';
+
 const WINDOW_MS = 1000;
 /** Burst capacity, as published: five minutes of unused throughput, spent at up to 3,000 RU/s. */
 const BURST_SECONDS = 300;
@@ -6,6 +8,13 @@ const BURST_RATE_MAX = 3000;
 const DEBT_SECONDS_MAX = 20;
 /** `peak` looks this far back, which covers the interval between two samples of the monitor. */
 const PEAK_SECONDS = 11;
+
+interface Terms {
+  readonly rate: number;
+  readonly isEnforced: boolean;
+  readonly allowsBurst: boolean;
+  readonly buckets?: readonly ThroughputBucket[] | undefined;
+}
 
 /**
  * A fixed-window rate limiter. A charge is known only after its operation, so the last operation of a window
@@ -34,13 +43,15 @@ export class Budget {
   #usedByHighBefore = 0;
   /** The consumption of the latest complete windows. */
   #recent: number[] = [];
+  /** By id, and the default one also under `undefined`. */
+  #buckets: ReadonlyMap<number | undefined, Budget> | undefined;
 
   constructor(nowMs: number) {
     this.#startMs = nowMs;
   }
 
   /** Takes effect in the current window. Consumption under more generous terms does not become debt. */
-  provision(nowMs: number, terms: { rate: number; isEnforced: boolean; allowsBurst: boolean }): void {
+  provision(nowMs: number, terms: Terms): void {
     this.#advance(nowMs);
     const limitBefore = this.#isEnforced ? this.#limit() : Number.POSITIVE_INFINITY;
     this.rate = terms.rate;
@@ -48,6 +59,30 @@ export class Budget {
     this.#allowsBurst = terms.allowsBurst;
     if (terms.isEnforced && this.#limit() < limitBefore)
       this.#debt = Math.min(this.#debt, this.#limit() - this.#used);
+    this.#buckets = terms.buckets?.length ? this.#provisionBuckets(nowMs, terms) : undefined;
+  }
+
+  #provisionBuckets(
+    nowMs: number,
+    { rate, isEnforced, buckets = [] }: Terms,
+  ): Map<number | undefined, Budget> {
+    const budgets = new Map<number | undefined, Budget>();
+    for (const { id, maxThroughputPercentage, isDefaultBucket } of buckets) {
+      const budget = this.bucket(id) ?? new Budget(this.#startMs);
+      budget.provision(nowMs, {
+        rate: (rate * maxThroughputPercentage) / 100,
+        isEnforced,
+        allowsBurst: false,
+      });
+      budgets.set(id, budget);
+      if (isDefaultBucket) budgets.set(undefined, budget);
+    }
+    return budgets;
+  }
+
+  /** The part of this budget for the requests that name this throughput bucket, or none. */
+  bucket(id: number | undefined): Budget | undefined {
+    return this.#buckets?.get(id);
   }
 
   /** Above 0, and at most 1. */

@@ -13,7 +13,7 @@ import type { Budget } from './budget.ts';
 
 /** The fields of a request that decide which budgets pay for it. */
 export interface ChargedRequest
-  extends Pick<FeedScope, 'path' | 'priority' | 'rangeId' | 'epkRange'>,
+  extends Pick<FeedScope, 'path' | 'priority' | 'bucket' | 'rangeId' | 'epkRange'>,
     Partial<Pick<JointScope, 'others'>> {
   readonly partitionKey?: PartitionKey | undefined;
   readonly body?: Buffer;

@@ -166,3 +166,20 @@ test('a scan that has begun waits for the next window', async () => {
   expect(await world.refusal(scan())).toBe('TooManyRequests');
   expect((await world.until(scan(continuation))).count).toBe(1);
 });
+
+test('a bucket limits its requests to its part of the throughput, and reserves nothing', async () => {
+  const { world, resources, write, create, load } = await open();
+  const path = await create('d', 'buckets', manual(1_000));
+  const { rid } = world.directory.offerFor(resources.containerOf(path).rid);
+  const limit = (throughputBuckets) =>
+    world.until(resources.replaceOffer(rid, { content: { offerThroughput: 1_000, throughputBuckets } }));
+  const [inBucket, inNone] = [() => write({ path, bucket: 1 }), () => write({ path })];
+  await limit([{ id: 1, maxThroughputPercentage: 30 }]);
+  expectNear((await load(30, 200, inBucket))[0], 300);
+  expectNear((await load(30, 200, inNone))[0], 1_000);
+  const [limited, others] = await load(30, 200, inBucket, inNone);
+  expectNear(limited + others, 1_000);
+  await limit([{ id: 2, maxThroughputPercentage: 50, isDefaultBucket: true }]);
+  expectNear((await load(30, 200, inNone))[0], 500);
+  expectNear((await load(30, 200, inBucket))[0], 1_000);
+});

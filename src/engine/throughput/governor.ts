@@ -5,7 +5,7 @@
  * containers that share their database's throughput share one. An operation's charge is known only when it
  * ends, so it pays in two steps. `admit` refuses it with 429 if a budget is used up, and otherwise takes an
  * estimate: the recent average of that operation in that container. `settle` then pays or refunds the
- * difference.
+ * difference. An operation in a throughput bucket also needs room in that bucket's part of each budget.
  *
  * A *ledger* holds those averages and the counts by status, which `snapshot` reports to the monitor.
  */
@@ -44,10 +44,15 @@ export interface GovernorOptions {
   readonly sizeOf: (range: ListedRange) => Pick<RangeUsage, 'bytes' | 'items'> & DiscardCounts;
 }
 
-/** An admitted operation, which has paid an estimate of its charge. */
-export interface Ticket {
+/** What limits a request, and pays for it. */
+interface Payer {
   readonly budgets: readonly Budget[];
   readonly isLowPriority: boolean;
+  readonly bucket: number | undefined;
+}
+
+/** An admitted operation, which has paid an estimate of its charge. */
+export interface Ticket extends Payer {
   readonly estimate: number;
   /** How many times the request's body should cost more than a small one. */
   readonly weight: number;
@@ -82,6 +87,7 @@ const ESTIMATE_MAX = 100;
 /** The weight of the latest charge in the moving average. */
 const SMOOTHING = 0.25;
 const REFUSAL = 'Request rate is large';
+const BUCKET_SUBSTATUS = 3212;
 
 export class Governor {
   readonly #options: GovernorOptions;
@@ -103,16 +109,23 @@ export class Governor {
     if (isProbeContainer(record)) throw ownerNotFound();
     const container = this.#ledgerOf(record, nowMs);
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
-    const budgets = ownBudgets(request, record, container);
-    const isLowPriority = request.priority === 'Low';
-    const refusal = refusalBy(budgets, nowMs, isLowPriority);
+    const payer = payerOf(request, ownBudgets(request, record, container));
+    const refusal = refusalBy(payer, nowMs);
     if (refusal !== undefined) {
       this.#rateLimited++;
       count(ledger, 429, 0);
       throw refusal;
     }
     const weight = request.body === undefined ? 1 : sizeCharge(request.body.length) / sizeCharge(0);
-    const ticket = { budgets, isLowPriority, estimate: weight * ledger.typicalCharge, weight, ledger };
+    const { budgets, isLowPriority, bucket } = payer;
+    const ticket = {
+      budgets,
+      isLowPriority,
+      bucket,
+      estimate: weight * ledger.typicalCharge,
+      weight,
+      ledger,
+    };
     spend(ticket, nowMs, ticket.estimate);
     return ticket;
   }
@@ -120,7 +133,8 @@ export class Governor {
   /** The time until the request's budgets have room; 0 if they have now. */
   waitMs(request: ChargedRequest): number {
     const nowMs = this.#options.runtime.monotonicMs();
-    return Math.max(0, ...this.#budgetsOf(request, nowMs).map((budget) => budget.waitMs(nowMs, false)));
+    const all = this.#budgetsOf(request, nowMs).flatMap((budget) => [budget, budget.bucket(request.bucket)]);
+    return Math.max(0, ...all.map((budget) => budget?.waitMs(nowMs, false) ?? 0));
   }
 
   /**
@@ -129,18 +143,14 @@ export class Governor {
    */
   admitPart(request: ChargedRequest): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    const refusal = refusalBy(this.#budgetsOf(request, nowMs), nowMs, request.priority === 'Low');
+    const refusal = refusalBy(payerOf(request, this.#budgetsOf(request, nowMs)), nowMs);
     if (refusal !== undefined) throw refusal;
   }
 
   /** Pays for such a part; see `ResultHead.chargedElsewhere`. */
   payPart(request: ChargedRequest, units: number): void {
     const nowMs = this.#options.runtime.monotonicMs();
-    spend(
-      { budgets: this.#budgetsOf(request, nowMs), isLowPriority: request.priority === 'Low' },
-      nowMs,
-      units,
-    );
+    spend(payerOf(request, this.#budgetsOf(request, nowMs)), nowMs, units);
   }
 
   /** Like `settle`, for an operation that failed. */
@@ -202,7 +212,8 @@ export class Governor {
     const { serverless } = directory.state;
     const owner =
       !serverless && directory.offerFor(record.rid) === undefined ? record.databaseRid : record.rid;
-    const rate = throughputRate(directory.offerFor(owner)?.throughput ?? DEFAULT_THROUGHPUT);
+    const offer = directory.offerFor(owner);
+    const rate = throughputRate(offer?.throughput ?? DEFAULT_THROUGHPUT);
     const ids = owner === record.rid ? rangesOf(record).map(({ id }) => id) : ['shared'];
     const shared = owner === record.rid ? undefined : sharedBudgets?.budgetOf(owner);
     const budgets = new Map(
@@ -213,6 +224,7 @@ export class Governor {
         rate: serverless ? SERVERLESS_RATE : rate / ids.length,
         isEnforced: isRateLimited(directory.state, settings),
         allowsBurst: directory.state.burstCapacity === true,
+        buckets: offer?.buckets,
       });
     }
     this.#budgets.set(owner, budgets);
@@ -261,13 +273,23 @@ function ownBudgets(
   return foreign === undefined ? addressed : addressed.filter((budget) => !foreign.has(budget));
 }
 
+function payerOf({ priority, bucket }: ChargedRequest, budgets: readonly Budget[]): Payer {
+  return { budgets, isLowPriority: priority === 'Low', bucket };
+}
+
 /** The refusal of the first budget that has no room. */
-function refusalBy(
-  budgets: readonly Budget[],
-  nowMs: number,
-  isLowPriority: boolean,
-): DatabaseError | undefined {
+function refusalBy({ budgets, isLowPriority, bucket }: Payer, nowMs: number): DatabaseError | undefined {
   for (const budget of budgets) {
+    // The bucket comes first, because a refusal by the range makes it reserve its next window.
+    const part = budget.bucket(bucket);
+    const partMs = part?.waitMs(nowMs, isLowPriority) ?? 0;
+    if (part !== undefined && partMs > 0) {
+      const message = `${REFUSAL}: the throughput bucket's ${Math.round(part.rate)} RU/s are used up.`;
+      return new DatabaseError('TooManyRequests', message, {
+        retryAfterMs: partMs,
+        substatus: BUCKET_SUBSTATUS,
+      });
+    }
     const retryAfterMs = budget.waitMs(nowMs, isLowPriority);
     if (retryAfterMs === 0) continue;
     budget.throttled++;
@@ -277,12 +299,11 @@ function refusalBy(
   return undefined;
 }
 
-function spend(
-  { budgets, isLowPriority }: Pick<Ticket, 'budgets' | 'isLowPriority'>,
-  nowMs: number,
-  units: number,
-): void {
-  for (const budget of budgets) budget.spend(nowMs, units / budgets.length, isLowPriority);
+function spend({ budgets, isLowPriority, bucket }: Payer, nowMs: number, units: number): void {
+  for (const budget of budgets) {
+    budget.spend(nowMs, units / budgets.length, isLowPriority);
+    budget.bucket(bucket)?.spend(nowMs, units / budgets.length, isLowPriority);
+  }
 }
 
 function count({ operation, byStatus }: OperationLedger, status: number, charge: number, requests = 1): void {

@@ -26,7 +26,7 @@ interface AccountResetOptions {
 
 const JOINING = { pollMs: 20, timeoutMs: 60_000 };
 
-/** Leaves databases as they are. All regions must be running. @throws DatabaseError if a change is refused. */
+/** Leaves databases as they are. All regions must run. @throws DatabaseError if a change is refused. */
 export async function resetAccount(options: AccountResetOptions, first: AccountState): Promise<void> {
   const { runtime, deployment, hosted } = options;
   const { directory, changes } = deployment;
@@ -47,7 +47,7 @@ export async function resetAccount(options: AccountResetOptions, first: AccountS
   const wanted = requestFor(first, directory.state);
   const update = (changed: Partial<typeof wanted>) =>
     updateAccount(hosted, { ...wanted, ...changed }, waiter, runtime.nowMs());
-  // An added region may be the write region, so it leaves only after the first one has come back and taken over.
+  // An added region may be the write region, so it leaves only after the first one has taken over again.
   const meanwhile = { automaticFailover: false, totalThroughputLimit: undefined };
   await update({ ...meanwhile, regions: [...new Set([...present, ...regions])] });
   await waiter.until(() => directory.state.regions.every((one) => hasAllAnswered(directory.state, one)));
@@ -74,6 +74,7 @@ function requestFor(first: AccountState, present: AccountState): Parameters<type
     regions: undefined,
     multipleWriteRegions: first.multipleWriteRegions,
     automaticFailover: first.automaticFailover,
+    perPartitionFailover: first.perPartitionFailover ?? false,
     burstCapacity: first.burstCapacity ?? false,
     totalThroughputLimit: first.totalThroughputLimit ?? (present.totalThroughputLimit && NO_THROUGHPUT_LIMIT),
     historyMinutes: first.historyMinutes ?? 0,

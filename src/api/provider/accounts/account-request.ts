@@ -24,6 +24,7 @@ export interface AccountRequest {
   readonly regions: readonly string[] | undefined;
   readonly multipleWriteRegions: boolean;
   readonly automaticFailover: boolean;
+  readonly perPartitionFailover: boolean | undefined;
   readonly burstCapacity: boolean | undefined;
   /** Only a new account can become serverless. */
   readonly serverless?: boolean;
@@ -92,6 +93,7 @@ export function readAccountRequest(
     regions,
     multipleWriteRegions,
     automaticFailover: flag(properties, 'enableAutomaticFailover') ?? current.automaticFailover,
+    perPartitionFailover: flag(properties, 'enablePerPartitionAutomaticFailover'),
     burstCapacity: flag(properties, 'enableBurstCapacity'),
     totalThroughputLimit: readThroughputLimit(properties),
     historyMinutes: historyMinutesOf(recorded),

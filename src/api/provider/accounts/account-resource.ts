@@ -79,6 +79,7 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
     failoverPolicies,
     enableMultipleWriteLocations: multipleWriteRegions,
     enableAutomaticFailover: automaticFailover,
+    enablePerPartitionAutomaticFailover: hosted.directory.state.perPartitionFailover ?? false,
     enableBurstCapacity: hosted.directory.state.burstCapacity ?? false,
     ...(totalThroughputLimit !== undefined && { capacity: { totalThroughputLimit } }),
     consistencyPolicy: {

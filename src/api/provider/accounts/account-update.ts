@@ -28,6 +28,9 @@ export async function updateAccount(
     if (isOn !== undefined && isOn !== (directory.state[setting] ?? false))
       await directory.execute({ kind: 'changeRateLimiting', setting, isOn });
   }
+  const { perPartitionFailover: isOn } = wanted;
+  if (isOn !== undefined && isOn !== (directory.state.perPartitionFailover ?? false))
+    await directory.execute({ kind: 'changePerPartitionFailover', isOn });
   if (wanted.backupPolicy !== undefined) await setBackupPolicy(hosted, wanted.backupPolicy, nowMs);
   const { historyMinutes: minutes } = wanted;
   if (minutes !== undefined && minutes !== (directory.state.historyMinutes ?? 0))

@@ -40,7 +40,7 @@ const UNRECORDED = new Set([
   ...['locations', 'readLocations', 'writeLocations', 'failoverPolicies', 'consistencyPolicy'],
   ...['enableMultipleWriteLocations', 'enableAutomaticFailover', 'enableBurstCapacity', 'capacity'],
   ...['ipRules', 'ipRangeFilter', 'publicNetworkAccess', 'disableLocalAuth', 'keysMetadata'],
-  'disableKeyBasedMetadataWriteAccess',
+  ...['disableKeyBasedMetadataWriteAccess', 'enablePerPartitionAutomaticFailover'],
   ...['capabilities', 'databaseAccountOfferType', 'provisioningState', 'instanceId', 'EnabledApiTypes'],
 ]);
 const CHARACTERS_MAX = 16_384;

@@ -5,6 +5,7 @@ import { demandProvisioned } from '../../../account/index.ts';
 import type { JsonObject } from '../../../base/index.ts';
 import {
   migratedThroughput,
+  parseBuckets,
   type Throughput,
   throughputMin,
   throughputOfOffer,
@@ -17,6 +18,8 @@ import { integer, object } from '../http/fields.ts';
 import type { Call, Route } from '../http/route.ts';
 import { childResource, systemProperties } from './child-resource.ts';
 import { callSql } from './data-plane.ts';
+
+type Buckets = OfferRecord['buckets'];
 
 /** Reads `options` of a create, or the `resource` of throughput settings. */
 export function readThroughput(source: JsonObject | undefined): Throughput | undefined {
@@ -39,18 +42,28 @@ export function findOffer(call: Call, rid: string): OfferRecord | undefined {
 }
 
 /** Changes the rate of the resource's offer, but not its kind. */
-export async function setThroughput(call: Call, rid: string, throughput: Throughput): Promise<void> {
+export async function setThroughput(
+  call: Call,
+  rid: string,
+  throughput: Throughput,
+  buckets?: Buckets,
+): Promise<void> {
   const offer = findOffer(call, rid);
   if (offer === undefined) throw badRequest('The resource was created without throughput of its own.');
   if (offer.throughput.kind !== throughput.kind)
     throw badRequest(`The throughput is ${offer.throughput.kind}; migrate it first.`);
-  if (throughputRate(offer.throughput) !== throughputRate(throughput))
-    await replaceOffer(call, offer, throughput);
+  if (buckets !== undefined || throughputRate(offer.throughput) !== throughputRate(throughput))
+    await replaceOffer(call, offer, throughput, buckets);
 }
 
-async function replaceOffer(call: Call, { rid }: OfferRecord, throughput: Throughput): Promise<void> {
+async function replaceOffer(
+  call: Call,
+  { rid }: OfferRecord,
+  throughput: Throughput,
+  buckets?: Buckets,
+): Promise<void> {
   const timeMs = call.provider.options.runtime.nowMs();
-  await call.account().hosted.directory.execute({ kind: 'replaceOffer', rid, throughput, timeMs });
+  await call.account().hosted.directory.execute({ kind: 'replaceOffer', rid, throughput, buckets, timeMs });
 }
 
 function minimumOf(offer: OfferRecord, kind: Throughput['kind']): number {
@@ -66,9 +79,10 @@ export function throughputRoutes(owner: string, ridOf: (call: Call) => string): 
   };
   const read = (call: Call) => showSettings(call, offerOf(call));
   const put = async (call: Call) => {
-    const throughput = readThroughput(object(object(call.body(), 'properties'), 'resource'));
+    const resource = object(object(call.body(), 'properties'), 'resource');
+    const throughput = readThroughput(resource);
     if (throughput === undefined) throw badRequest("The resource needs 'throughput' or 'autoscaleSettings'.");
-    await setThroughput(call, ridOf(call), throughput);
+    await setThroughput(call, ridOf(call), throughput, parseBuckets(resource));
     return read(call);
   };
   const migrateTo = (kind: Throughput['kind']) => async (call: Call) => {
@@ -93,6 +107,7 @@ async function showSettings(call: Call, offer: OfferRecord): Promise<HttpRespons
   const resource = {
     throughput: content?.offerThroughput ?? null,
     ...showThroughput(offer.throughput),
+    ...(content?.throughputBuckets && { throughputBuckets: content.throughputBuckets }),
     minimumThroughput: String(minimumOf(offer, offer.throughput.kind)),
     offerReplacePending: String(content?.isOfferReplacePending === true),
     ...systemProperties(offer),

@@ -94,6 +94,7 @@ export const HONOURED_TOKENS: Readonly<Record<number, Rule>> = {
   204: text('traceparent'),
   205: text('tracestate'),
   218: flag('x-ms-cosmos-populatequeryadvice'),
+  219: { kind: 'number', header: 'x-ms-cosmos-throughput-bucket' },
   239: flag('x-ms-cosmos-hub-region-processing-only'),
   254: choice(
     'x-ms-cosmos-read-consistency-strategy',

@@ -18,7 +18,7 @@ export const HARMLESS_TOKENS = namesById(`
   b8:PopulateOldestActiveSchemaId c4:SupportedSerializationFormats
   c9:PopulateMinGLSNForDocumentOperations ca:PopulateHighestTentativeWriteLLSN cb:PopulateCapacityType
   ce:GlobalDatabaseAccountName d5:PopulateCurrentPartitionThroughputInfo
-  d6:PopulateDocumentRecordCount d8:PopulateUserStrings db:ThroughputBucket
+  d6:PopulateDocumentRecordCount d8:PopulateUserStrings
   dd:PopulateBinaryEncodingMigratorProgress e0:PopulateVectorIndexProgress e1:PopulateThroughputPoolInfo
   e3:PopulateVectorIndexAggregateProgress e7:WorkloadId e8:RegionalDatabaseAccountName
   e9:OriginalAuthTokenType ea:AllowBarrierRequestWhenRWStatusRevoked eb:PopulateGlobalEpochRecordCount

@@ -68,7 +68,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   return { status: answer.isCommitted && !isMixed ? 200 : 207, headers, body };
 }
 
-/** Azure measures the response after all operations, so the last one has the error of a response too large. */
+/** Azure measures the response after all operations, so it blames the last one for a response too large. */
 function withOverflowLast(results: readonly BatchOperationResult[]): readonly BatchOperationResult[] {
   const overflow = results.find(
     (one) => typeof one === 'object' && 'error' in one && one.error.code === 'ResponseTooLarge',

@@ -1,4 +1,4 @@
-import { demandWriteRole, rangeIdOf as listedIdOf } from '../../../account/index.ts';
+import { rangeIdOf as listedIdOf } from '../../../account/index.ts';
 import { joinSessionTokens } from '../../../causality/index.ts';
 import {
   type BatchOperationResult,
@@ -14,6 +14,7 @@ import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
 import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
 import { isBriefOutage, retriedAs } from '../http/brief-outages.ts';
 import type { Exchange } from '../http/exchange.ts';
+import { demandRangeWriteRole, isRangeWriter } from '../http/range-writers.ts';
 import {
   addContext,
   containerPath,
@@ -49,11 +50,12 @@ export function handleBatch(exchange: Exchange): Promise<HttpResponse> {
   if (operations.some(({ type }) => type !== 'Read')) {
     // Clients look for another region only if the whole request is refused, and then send all of it again.
     // So the role counts now, and the writes of a request that has begun follow a handover.
-    demandWriteRole(service.engine.account, service.engine.region);
+    demandRangeWriteRole(exchange);
     scope.isForwardable = true;
   }
   exchange.reasonToDecide = reasonsToDecide({ service, scope }, operations).find(Boolean);
-  const done = runInItsRegion(service, { scope, headers, operations }).catch((error: unknown): Outcome[] => {
+  const running = runInItsRegion(service, { scope, headers, operations }, isRangeWriter(exchange));
+  const done = running.catch((error: unknown): Outcome[] => {
     if (!isBriefOutage(request, error)) throw error;
     return operations.map(() => ({ error, head: undefined }));
   });

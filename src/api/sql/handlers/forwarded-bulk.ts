@@ -22,11 +22,19 @@ export interface ForwardedBulk extends Pick<Bulk, 'scope' | 'headers'> {
 type Failure = Extract<Outcome, { error: unknown }>;
 type SentOutcome = Exclude<Outcome, Failure> | (Pick<Failure, 'head'> & { readonly error: WireError });
 
-/** @throws DatabaseError only if no operation has begun here. */
-export async function runInItsRegion(service: Service, bulk: ForwardedBulk): Promise<Outcome[]> {
+/**
+ * With `staysHere`, the request is not sent on as a whole, but its operations may be.
+ * @throws DatabaseError only if no operation has begun here.
+ */
+export async function runInItsRegion(
+  service: Service,
+  bulk: ForwardedBulk,
+  staysHere = false,
+): Promise<Outcome[]> {
   const { forwarder } = service;
   const { scope, operations } = bulk;
-  const isElsewhere = (): boolean => scope.isForwardable === true && forwarder?.isNeeded(scope) === true;
+  const isElsewhere = (): boolean =>
+    !staysHere && scope.isForwardable === true && forwarder?.isNeeded(scope) === true;
   const sent = isElsewhere() ? await forwarder?.send<SentOutcome[]>('bulk', scope, bulk) : undefined;
   if (sent !== undefined)
     return sent.map((one) =>

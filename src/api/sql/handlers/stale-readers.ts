@@ -1,13 +1,13 @@
 /** Keeps the readers of a deleted container's change feed from missing its successor's changes in silence. */
 import { DatabaseError } from '../../../errors/index.ts';
 import { clientOf } from '../../protocol/index.ts';
-import type { Exchange, Service } from '../http/exchange.ts';
+import type { Exchange } from '../http/exchange.ts';
 import { REPLICA_HEADER, replicaOf } from '../http/replica-path.ts';
 import { containerPath, headerOf, rangeIdOf } from '../http/request-headers.ts';
+import { SecondAttempts } from '../http/second-attempts.ts';
 
-const READERS_MAX = 1_000;
 /** The readers that got 410 last. They repeat their request, and would do so forever after a second 410. */
-const reloading = new WeakMap<Service, Set<string>>();
+const reloading = new SecondAttempts();
 
 /**
  * For an ETag of another container, 410/1002 and then `error`; any other error stays. Without the 410, the
@@ -16,12 +16,8 @@ const reloading = new WeakMap<Service, Set<string>>();
 export function withRangeReload({ request, service }: Exchange, error: unknown): unknown {
   const isForeign = error instanceof DatabaseError && error.message.includes('of another container');
   if (!isForeign || rangeIdOf(request) === undefined) return error;
-  const readers = reloading.get(service) ?? new Set();
-  reloading.set(service, readers);
   const reader = `${request.peer} ${request.target} ${headerOf(request, 'if-none-match')}`;
-  if (readers.delete(reader)) return error;
-  if (readers.size >= READERS_MAX) readers.clear();
-  readers.add(reader);
+  if (reloading.isSecond(service, reader)) return error;
   return new DatabaseError('PartitionKeyRangeGone', error.message);
 }
 

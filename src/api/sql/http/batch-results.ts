@@ -23,11 +23,11 @@ export function resultsBody(
 function rowOf(result: BatchOperationResult, withItem: boolean): ResultRow {
   if (result === 'failed dependency') return { statusCode: 424, requestCharge: 0 };
   if ('error' in result) {
-    const { kind, retryAfterMs, message } = result.error;
+    const { kind, substatus, retryAfterMs, message } = result.error;
     return {
       statusCode: kind.status,
       requestCharge: refusalCharge(result.error),
-      subStatusCode: kind.substatus,
+      subStatusCode: substatus,
       retryAfterMilliseconds: retryAfterMs && Math.ceil(retryAfterMs),
       message,
     };

@@ -10,6 +10,7 @@ import type {
 import { DatabaseError } from '../../../errors/index.ts';
 import {
   checkJson,
+  isBucketId,
   type PartitionKey,
   parsePartitionKeyHeader,
   parseThroughput,
@@ -47,7 +48,7 @@ const LEVELS: ReadonlyMap<string, ConsistencyLevel> = new Map([
   ['eventual', 'Eventual'],
 ]);
 
-/** Adds session token, consistency level, priority and intended container, where given. */
+/** Adds session token, consistency level, priority, bucket and intended container, where given. */
 export function addContext(request: HttpRequest, context: Mutable<RequestContext>): void {
   const { headers } = request;
   const token = headers['x-ms-session-token'];
@@ -62,10 +63,16 @@ export function addContext(request: HttpRequest, context: Mutable<RequestContext
   if (typeof strategy === 'string') applyStrategy(strategy, context);
   const priority = headers['x-ms-cosmos-priority-level'];
   if (typeof priority === 'string' && priority.toLowerCase() === 'low') context.priority = 'Low';
+  const bucket = headers[BUCKET_HEADER];
+  if (typeof bucket === 'string' && bucket !== '') {
+    context.bucket = Number(bucket);
+    if (!isBucketId(context.bucket)) throw invalidHeader(BUCKET_HEADER, bucket);
+  }
   const intended = headers['x-ms-cosmos-intended-collection-rid'];
   if (typeof intended === 'string' && intended !== '') context.intendedContainerRid = intended;
 }
 
+const BUCKET_HEADER = 'x-ms-cosmos-throughput-bucket';
 const STRATEGY_HEADER = 'x-ms-cosmos-read-consistency-strategy';
 
 /** A region always reads its latest committed state, so the account's level serves the last three. */

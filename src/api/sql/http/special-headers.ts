@@ -1,7 +1,7 @@
 /** Rare request headers that would give a wrong result if they were ignored. */
-import { demandWriteRole } from '../../../account/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { Exchange } from './exchange.ts';
+import { demandRangeWriteRole } from './range-writers.ts';
 import { headerOf, isSet } from './request-headers.ts';
 
 /** The .NET and Java clients define these for Azure's own services. */
@@ -17,12 +17,12 @@ const UNSUPPORTED = [
 const DEFAULT_VALUE = /^(false|forward)$/i;
 
 /** @throws DatabaseError `BadRequest`, or `WriteForbidden`, which sends the client on to the write region. */
-export function checkSpecialHeaders({ request, service: { engine } }: Exchange): void {
+export function checkSpecialHeaders(exchange: Exchange): void {
+  const { request } = exchange;
   for (const name of UNSUPPORTED) {
     const value = headerOf(request, name);
     if (value !== undefined && !DEFAULT_VALUE.test(value))
       throw new DatabaseError('BadRequest', `The header '${name}' is not supported.`);
   }
-  if (isSet(request, 'x-ms-cosmos-hub-region-processing-only'))
-    demandWriteRole(engine.account, engine.region);
+  if (isSet(request, 'x-ms-cosmos-hub-region-processing-only')) demandRangeWriteRole(exchange);
 }
