@@ -63,6 +63,18 @@ test.each([spaced, stored])('skipping the untouched members changes no terms: %o
   );
 });
 
+test('skipping the system properties changes no terms', () => {
+  const text = stored([['"a"', '{"_rid":1}']], 7);
+  const unskipped = Buffer.from(`${text.subarray(0, -1)} }`);
+  const readers = [
+    indexerOf(['/_rid/?'], ['/*']),
+    indexerOf([], ['/*'], {}, [{ parts: [{ path: ['_self'] }] }]),
+    indexerOf([], ['/*'], {}, [{ parts: [{ path: ['_ts'] }] }]),
+  ];
+  for (const indexer of [...INDEXERS, USUAL, ...readers])
+    expect([...indexer.termsOf(text).texts()]).toEqual([...indexer.termsOf(unskipped).texts()]);
+});
+
 test('an update of an unindexed member computes only the term of its timestamp', () => {
   const texts = [1, 2].map((n) => Buffer.from(JSON.stringify({ id: 'x', a: 1, b: n, _ts: n })));
   expect(INDEXERS.map((indexer) => indexer.touchedTerms(...texts)(texts[1]).count)).toEqual([

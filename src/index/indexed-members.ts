@@ -30,7 +30,7 @@ export class IndexedMembers {
   readonly #uses: NameTable<Use>;
   readonly #otherUse: Use;
   /** Whether `_ts` is the only system property that may be read, as under nearly every policy. */
-  readonly #skipsTail: boolean;
+  readonly skipsTail: boolean;
 
   constructor(root: PathNode, combined: readonly string[]) {
     const uses = new Map<string, Use>();
@@ -44,14 +44,14 @@ export class IndexedMembers {
       const node = root.children.get(name);
       return combined.includes(name) || (node ? node.isIndexed || node.words !== undefined : root.inherits);
     };
-    this.#skipsTail = !SYSTEM_PROPERTIES.some((name) => name !== '_ts' && hasTerms(name));
+    this.skipsTail = !SYSTEM_PROPERTIES.some((name) => name !== '_ts' && hasTerms(name));
   }
 
   /** Undefined unless the indexed members differ only in a few scalars that have terms of their own. */
   changedScalars(old: Buffer, now: Buffer): ChangedScalar[] | undefined {
     const [a, b] = [new MemberCursor(old), new MemberCursor(now)];
     const changed: ChangedScalar[] = [];
-    const nowTail = this.#skipsTail ? systemTailOf(now) : -1;
+    const nowTail = this.skipsTail ? systemTailOf(now) : -1;
     const oldTail = nowTail < 0 ? -1 : systemTailOf(old);
     for (let use = this.#advance(a, oldTail); use !== undefined; use = this.#advance(a, oldTail)) {
       if (changed.length > 0 && mayShadow(a, changed)) return undefined;

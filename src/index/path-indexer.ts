@@ -28,6 +28,7 @@ import {
   spells,
   valueIn,
 } from '../base/index.ts';
+import { systemTailOf, TAIL_TS_OFFSET } from '../resource/index.ts';
 import { type CompositeIndex, compositeValue, PLACES_BYTES_MAX, placesOf } from './composite.ts';
 import { IndexedMembers } from './indexed-members.ts';
 import { NameTable, quotedName } from './name-table.ts';
@@ -263,7 +264,10 @@ export class PathIndexer {
     let previous: PathNode | undefined;
     let at = behindSpace(text, from + 1);
     const memberNames = node === this.#tree.root ? this.#memberNames : undefined;
+    // The system properties are most of a small item.
+    const tail = node === this.#tree.root && this.#indexedMembers.skipsTail ? systemTailOf(text) : -1;
     while (text[at] === QUOTE) {
+      if (at === tail) at += TAIL_TS_OFFSET;
       const nameTo = endOfString(text, at);
       let child = previous === undefined ? node.first : previous.next;
       if (node.fixed !== undefined) child = node.fixed.at(text, at, nameTo);

@@ -16,6 +16,7 @@ export interface EtagSource {
 
 /** The etag of a write: a text in the form of a GUID, with quotes that are part of the value. */
 export function formatEtag({ origin, n, time }: EtagSource): string {
+  if (last.n === n && last.time === time && last.origin === origin) return last.text;
   const nHigh = Math.floor(n / 2 ** 32);
   let at = writeHex(n >>> 0, 8, 1);
   at = writeHex(nHigh & 0xffff, 4, at + 1);
@@ -24,8 +25,12 @@ export function formatEtag({ origin, n, time }: EtagSource): string {
   at = writeHex(timeHigh >>> 16, 4, at + 1);
   at = writeHex(timeHigh & 0xffff, 4, at + 1);
   writeHex(time >>> 0, 8, at);
-  return etag.toString('latin1');
+  last = { origin, n, time, text: etag.toString('latin1') };
+  return last.text;
 }
+
+/** All items of a commit have the same etag. */
+let last = { origin: -1, n: 0, time: 0, text: '' };
 
 /** A reused buffer in which each etag is assembled, because every write formats two of them. */
 const etag = Buffer.from('"00000000-0000-0000-0000-000000000000"');

@@ -58,6 +58,8 @@ export interface Annotated {
 export const OBJECT_ID = /^[\da-f]{24}$/;
 const PRINTABLE_ASCII = /^[ -~]*$/;
 const NUMBER_DIGITS = 34;
+const DIGIT_ZERO = 0x30;
+const LETTER_A = 0x61;
 /** Type classes by BSON type code, for the values that an annotation holds as BSON. */
 const RARE_TAGS: Readonly<Record<number, string>> = {
   12: KEY_TAGS.dbPointer,
@@ -100,7 +102,7 @@ export class SortKeyEncoder {
   /** An annotation that does not fit its value is ignored, as it is when a document is read. */
   #annotatedString(text: string, type: string): string {
     if (type === 'oid' && OBJECT_ID.test(text))
-      return KEY_TAGS.objectId + Buffer.from(text, 'hex').toString('latin1');
+      return KEY_TAGS.objectId + hexKey(text, 0) + hexKey(text, 8) + hexKey(text, 16);
     if (type.startsWith('date') && text[10] === 'T' && text.endsWith('Z')) {
       const ms = Date.parse(text);
       if (type === 'date' && !Number.isNaN(ms)) return `${KEY_TAGS.date}${doubleKey(ms)}\0`;
@@ -196,6 +198,16 @@ function textKey(text: string): string {
 
 function uint32Key(value: number): string {
   return chr(value >>> 24, (value >>> 16) & 255, (value >>> 8) & 255, value & 255);
+}
+
+/** The bytes that eight lower-case hexadecimal digits spell. A buffer would take several times as long. */
+function hexKey(text: string, from: number): string {
+  let value = 0;
+  for (let at = from; at < from + 8; at++) {
+    const code = text.charCodeAt(at);
+    value = (value << 4) | (code < LETTER_A ? code - DIGIT_ZERO : code - LETTER_A + 10);
+  }
+  return uint32Key(value);
 }
 
 function doubleKey(value: number): string {

@@ -164,11 +164,14 @@ export class SortedIndex {
     const { isSparse, where } = this.definition;
     if (where !== undefined && !this.#satisfies(item, where)) return new Map();
     const encoder = new SortKeyEncoder(this.#equality ?? this.collation);
-    return new Map(
-      keyTuplesOf(item, this.#paths, true)
-        .tuples.filter((tuple) => !isSparse || tuple.some(({ value }) => value !== undefined))
-        .map((tuple) => [tuple.map((node) => encoder.keyOf(node)).join('\0'), tuple]),
-    );
+    const keys = new Map<string, readonly Annotated[]>();
+    for (const tuple of keyTuplesOf(item, this.#paths, true).tuples) {
+      if (isSparse && tuple.every(({ value }) => value === undefined)) continue;
+      let key = encoder.keyOf(tuple[0] as Annotated);
+      for (let part = 1; part < tuple.length; part++) key += `\0${encoder.keyOf(tuple[part] as Annotated)}`;
+      keys.set(key, tuple);
+    }
+    return keys;
   }
 
   #satisfies(item: JsonObject, where: KeyCondition): boolean {
