@@ -61,6 +61,8 @@ export class ModelTransaction implements ItemTransaction {
   readonly #charges = new Map<string, number>();
   /** The item of the latest put. */
   #lastRead: WriteFacts = {};
+  /** A write follows the read of its item. With the same string as its key, no map hashes that again. */
+  #last: { readonly id: string; readonly key: string } | undefined;
 
   constructor(handle: ContainerHandle, scope: Scope, inner: Transaction, onStep?: (step: WriteStep) => void) {
     this.#onStep = onStep;
@@ -97,8 +99,13 @@ export class ModelTransaction implements ItemTransaction {
     return item;
   }
 
+  #keyOf(id: string): string {
+    if (this.#last?.id !== id) this.#last = { id, key: itemKey(this.inner.epk, id) };
+    return this.#last.key;
+  }
+
   get(id: string): Item | undefined {
-    const key = itemKey(this.inner.epk, id);
+    const key = this.#keyOf(id);
     if (this.#scope.findsHidden) this.inner.reveal(key);
     const put = this.inner.get(key);
     if (!this.#charges.has(id)) this.#charges.set(id, readCharge(put?.body.length ?? 0));
@@ -108,7 +115,7 @@ export class ModelTransaction implements ItemTransaction {
 
   write(id: string, change: Change): Item | undefined {
     if (this.#scope.isIndexBuilder !== true) refuseIndexWrite(this.#handle);
-    const key = itemKey(this.inner.epk, id);
+    const key = this.#keyOf(id);
     const old = this.inner.get(key);
     const status = statusOf(change, old !== undefined);
     const isOwnRecord = this.#scope.retry !== undefined && change.statement !== undefined;

@@ -48,6 +48,13 @@ const VERDICT_WORK = 1_024;
 /** The fields of a partition's position that change with its items. */
 type Counts = Pick<AppliedPosition, 'itemCount' | 'itemBytes' | 'unsettled' | 'applyingLsn' | 'finish'>;
 
+/** An item as a writer has looked it up. */
+export interface KnownItem {
+  readonly before: HeldItem | undefined;
+  /** Set once the item has changed within `whileKnown`. */
+  isOutdated: boolean;
+}
+
 export interface PartitionItemsOptions
   extends Pick<
     PartitionOptions,
@@ -95,6 +102,9 @@ export class PartitionItems {
   #isStoreEmpty: boolean;
   /** During `inBatch`: the newest states of the items whose visible versions have yet to be derived. */
   #stale: Map<ItemKey, ItemState> | undefined;
+  /** Set during `whileKnown`. */
+  #known: ReadonlyMap<ItemKey, KnownItem> | undefined;
+  #changeCount = 0;
 
   constructor(options: PartitionItemsOptions) {
     const { uniqueKeys, store, number, applied } = options;
@@ -131,8 +141,29 @@ export class PartitionItems {
     return this.#pinned.open((key) => this.lookup(key));
   }
 
+  /** While this stays the same, every item is as `lookup` has returned it. */
+  get changeCount(): number {
+    return this.#changeCount;
+  }
+
+  /**
+   * Runs synchronous `work`, whose lookups return the `known` items. They must be current. A commit looks up
+   * each of its items several times, and would copy and decode it each time.
+   */
+  whileKnown<T>(known: ReadonlyMap<ItemKey, KnownItem>, work: () => T): T {
+    assert(this.#known === undefined, 'commits do not nest');
+    this.#known = known;
+    try {
+      return work();
+    } finally {
+      this.#known = undefined;
+    }
+  }
+
   lookup(key: ItemKey): HeldItem | undefined {
     this.#options.applied.finish();
+    const known = this.#known?.get(key);
+    if (known?.isOutdated === false) return known.before;
     const pinned = this.#pinned.get(key);
     if (pinned !== undefined) return pinned ?? undefined;
     const dirty = this.#dirty.get(key);
@@ -332,6 +363,9 @@ export class PartitionItems {
 
   #replace(before: HeldItem | undefined, after: HeldItem): void {
     const { applied, onReplaced } = this.#options;
+    this.#changeCount++;
+    const known = this.#known?.get(after.key);
+    if (known !== undefined) known.isOutdated = true;
     // Packing would lengthen the atomic step of a large write.
     const mayPack = !this.#pinned.forget(after.key);
     const old = before?.visible;

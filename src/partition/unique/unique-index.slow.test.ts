@@ -560,3 +560,19 @@ describe('an item that lost its unique value', () => {
       expect(west.shown()).toEqual(['i0']);
     }));
 });
+
+test('a commit builds on what garbage collection has left of an item since the transaction read it', async () => {
+  const world = await World.open();
+  const node = world.at(0);
+  await node.put('i0', { a: 'x' });
+  await node.remove('i0');
+  await world.meet();
+  const transaction = node.partition.writes.begin('0A');
+  transaction.write(key('i0'), node.intent('i0', { a: 'y' }));
+  await node.collect();
+  expect(node.partition.items.unsettled.size).toBe(0);
+  await transaction.commit({ hasWaited: true });
+  expect(node.partition.lookup(key('i0'))?.state.tombstones).toEqual([]);
+  await check(world);
+  await world.close();
+});

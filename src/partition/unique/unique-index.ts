@@ -48,6 +48,8 @@ type CandidateOf = (key: ItemKey) => StoredPut | undefined;
 
 const NOBODY: readonly ItemKey[] = [];
 const CLAIM_WORK = 4_096;
+/** Enough for the values of the writes that share an entry. */
+const READ_RECORDS_MAX = 256;
 /** In place of claimants, this record lists the model keys whose claims are complete, as JSON. */
 const MODEL_KEYS_RECORD: UniqueValue = '';
 
@@ -68,6 +70,8 @@ export class UniqueIndex {
   readonly #partition: PartitionNumber;
   readonly #candidateOf: CandidateOf;
   readonly #changes = new Map<UniqueValue, readonly ItemKey[]>();
+  /** Records of the store that were just read. A write asks for the claimants of its values three times. */
+  #read = new Map<UniqueValue, readonly ItemKey[]>();
   /** Caches the values of a body. Bodies are immutable, and most are looked up again. */
   #known = new WeakMap<Uint8Array, readonly UniqueValue[]>();
   /** The values whose claimants have changed since the last `judge`. */
@@ -218,10 +222,13 @@ export class UniqueIndex {
   }
 
   #filedUnder(value: UniqueValue): readonly ItemKey[] {
-    const changed = this.#changes.get(value);
-    if (changed !== undefined) return changed;
+    const known = this.#changes.get(value) ?? this.#read.get(value);
+    if (known !== undefined) return known;
     const stored = this.#store.get(claimsKey(this.#partition, value));
-    return stored === undefined ? NOBODY : decodeClaimants(stored);
+    const keys = stored === undefined ? NOBODY : decodeClaimants(stored);
+    if (this.#read.size === READ_RECORDS_MAX) this.#read = new Map();
+    this.#read.set(value, keys);
+    return keys;
   }
 
   /**
@@ -280,6 +287,8 @@ export class UniqueIndex {
     // The set grows during the loop: an item that shares a value with a claimant may depend on it.
     yield* forEachSteps(this.#unjudged, CLAIM_WORK, (value) => {
       const claimants = this.claimants(value);
+      // A change shows its item, so only a rival can give a reason to judge that item.
+      if (claimants.length === 1 && this.#noted.has(claimants[0] as ItemKey)) return;
       claimants.forEach(include);
       if (claimants.length > 1) for (const key of claimants) rivals.add(key);
     });
@@ -298,6 +307,7 @@ export class UniqueIndex {
 
   /** Reports that the store holds these changes. */
   flushed(changes: ClaimChanges): void {
+    this.#read = new Map();
     for (const [value, keys] of changes) if (this.#changes.get(value) === keys) this.#changes.delete(value);
   }
 }

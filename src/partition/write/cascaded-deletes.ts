@@ -60,8 +60,9 @@ export function* cascadedDeletesOf(
     if (put === undefined || previousValues !== undefined) return;
     for (const value of index.valuesOf(key, put.body)) {
       for (const other of index.claimants(value)) {
+        if (written.has(other)) continue;
         const holder = items.lookup(other);
-        if (written.has(other) || isSpared(holder, index, items)) continue;
+        if (isSpared(holder, index, items)) continue;
         // Expiry was checked when the write was decided, and is not checked again: the clock may have gone
         // back.
         const isFree = holder?.visible === undefined || items.expiry.defaultTtl !== undefined;

@@ -5,6 +5,7 @@ import type { Instruction, PathEdit } from '../../resource/index.ts';
 import type { HeldItem } from '../codec/held-item.ts';
 import type { ItemKey } from '../codec/item-key.ts';
 import type { StatementRecord } from '../codec/retry-record.ts';
+import type { KnownItem } from '../state/partition-items.ts';
 import type { Guard, PutIntent, UpdateIntent } from './intent.ts';
 
 /** Conflicts of one item to close (`settle`), or to hand to the conflicts feed (`refer`). */
@@ -35,8 +36,7 @@ export interface ItemDraft {
 }
 
 /** An item that the transaction has read or written. Most fields become those of its `ItemDraft`. */
-export interface Touched {
-  readonly before: HeldItem | undefined;
+export interface Touched extends KnownItem {
   /** The visible version when the transaction first read the item. */
   initial: StoredPut | undefined;
   /** What the transaction sees now. */
@@ -86,6 +86,7 @@ export function writtenBytes({ intent, shown }: Touched): number {
 export function untouched(before: HeldItem | undefined, initial: StoredPut | undefined): Touched {
   return {
     before,
+    isOutdated: false,
     initial,
     shown: initial,
     endsOld: false,

@@ -87,6 +87,10 @@ export class LocalWrites implements TransactionHost {
     this.#options = options;
   }
 
+  get items(): TransactionHost['items'] {
+    return this.#items;
+  }
+
   get unique(): UniqueIndex | undefined {
     return this.#items.unique;
   }

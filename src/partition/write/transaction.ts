@@ -30,6 +30,7 @@ import type { RetryRecord, StatementRecord } from '../codec/retry-record.ts';
 import type { ChunkSharing } from '../history/chunk-sharing.ts';
 import type { TransactionOverlay } from '../read/transaction-overlays.ts';
 import type { KeyDeletions } from '../state/key-deletions.ts';
+import type { PartitionItems } from '../state/partition-items.ts';
 import type { ExpiryRule } from '../ttl/expiry.ts';
 import { hiddenOlderVersion } from '../unique/lost-values.ts';
 import { TakenValues } from '../unique/taken-values.ts';
@@ -63,6 +64,7 @@ export interface CommitPoint {
 /** The partition, as transactions see it. */
 export interface TransactionHost {
   lookup(key: ItemKey): HeldItem | undefined;
+  readonly items: Pick<PartitionItems, 'changeCount' | 'whileKnown'>;
   /** The version of an item that readers see now. */
   shown(item: HeldItem | undefined): StoredPut | undefined;
   readonly expiry: Pick<ExpiryRule, 'asOfNow'>;
@@ -113,6 +115,8 @@ export class Transaction {
   pins: Pins | undefined;
   readonly #host: TransactionHost;
   readonly #touched = new Map<ItemKey, Touched>();
+  /** The partition's count before the first read. */
+  readonly #changeCount: number;
   #values: TakenValues | undefined;
   #commitPoint: CommitPoint;
   /** The total size of the current bodies of the items that this transaction has written. */
@@ -128,6 +132,7 @@ export class Transaction {
     this.#host = host;
     this.epk = epk;
     this.#commitPoint = at;
+    this.#changeCount = host.items.changeCount;
   }
 
   /** The item as this transaction sees it, its own writes included. */
@@ -301,8 +306,15 @@ export class Transaction {
     const durable =
       mayYield && count >= host.longCommitChanges
         ? host.commitLong({ epk: this.epk, steps }, at, this)
-        : host.commitDrafts(finish(steps), at, this);
+        : this.#commitDrafts(finish(steps));
     return durable.then((lsn) => ({ lsn, puts }));
+  }
+
+  #commitDrafts(drafts: readonly ItemDraft[]): Promise<Lsn> {
+    const { items } = this.#host;
+    const commit = () => this.#host.commitDrafts(drafts, this.#commitPoint, this);
+    // Garbage collection changes the states of items without an entry, so the commit point cannot tell.
+    return items.changeCount === this.#changeCount ? items.whileKnown(this.#touched, commit) : commit();
   }
 
   /** Does the commit's work on large items in advance. */

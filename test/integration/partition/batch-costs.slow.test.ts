@@ -1,8 +1,10 @@
 /** Counts the work that a batch does for each of its items, from the request until the store has them. */
 import { expect, test, vi } from 'vitest';
 import { compileIndexRules } from '../../../src/index/index.ts';
+import { PartitionCache } from '../../../src/partition/cache/item-cache.ts';
+import { PackedItem } from '../../../src/partition/cache/packed-item.ts';
 import * as entries from '../../../src/partition/codec/entry.ts';
-import { kindOf } from '../../../src/partition/codec/store-key.ts';
+import { claimsKey, kindOf } from '../../../src/partition/codec/store-key.ts';
 import { DurableLog } from '../../../src/partition/state/durable-log.ts';
 import { Sequencer } from '../../../src/partition/write/sequencer.ts';
 import * as resource from '../../../src/resource/index.ts';
@@ -90,7 +92,7 @@ test('retryable increments share entries, which a replica applies one at a time'
   expect(applied).toEqual(Array(2 * (ITEMS / 8)).fill(8));
 });
 
-test.each([true, false])('bulkWrite parses and flushes a document once (ordered: %s)', async (ordered) => {
+test.each([true, false])('bulkWrite splices and flushes a document once (ordered: %s)', async (ordered) => {
   await prepare(one);
   await mongoWork(one, { insert: 'c', documents });
   const updates = documents.map(({ _id }) => ({ q: { _id }, u: { $inc: { n: 1 } } }));
@@ -101,7 +103,24 @@ test.each([true, false])('bulkWrite parses and flushes a document once (ordered:
     ordered,
   }));
   const work = await mongoWork(one, ...commands);
-  expect(work).toEqual({ ...INSERT, indexings: 2, parses: 1, storeReads: 1, storeWrites: 1 });
+  expect(work).toEqual({ ...INSERT, indexings: 2, storeReads: 1, storeWrites: 1 });
+});
+
+test('an update under a unique index loads its document once, and its claim once', async () => {
+  const { run, regions } = one;
+  await run({ createIndexes: 'unique', indexes: [{ key: { n: 1 }, name: 'n', unique: true }] });
+  const some = documents.slice(0, 64);
+  const updates = some.map(({ _id }) => ({ q: { _id }, u: { $inc: { stock: 1 } } }));
+  await run({ insert: 'unique', documents: some });
+  await run({ update: 'unique', updates });
+  await regions.run(10_000);
+  const loads = [vi.spyOn(PartitionCache.prototype, 'get'), vi.spyOn(PackedItem.prototype, 'unpack')];
+  const reads = vi.spyOn(Object.getPrototypeOf(createMemoryStore()), 'get');
+  expect(await run({ update: 'unique', updates })).toMatchObject({ nModified: some.length });
+  const claims = reads.mock.calls.filter(([key]) => kindOf(key) === kindOf(claimsKey(0, '')));
+  const counts = [loads.flatMap(({ mock }) => mock.calls), claims].map(({ length }) => length / some.length);
+  vi.restoreAllMocks();
+  expect(counts.map(Math.round)).toEqual([1, 1]);
 });
 
 test.each(['true', 'false'])(

@@ -205,12 +205,10 @@ class KeyedWindow {
       const effect = key !== undefined && key.changedAt < at ? undefined : write.decide(body);
       // A run that does not commit leaves its notes too. They only make a statement search again.
       if (effect?.change.kind === 'put') {
-        const isWhole = effect.result.matched === 0 && effect.document !== undefined;
-        this.#noteWritten(
-          isWhole ? effect.document : this.#decoder.decode(effect.change.body),
-          write.key,
-          at,
-        );
+        // An update decodes the fields of its own filter, but perhaps not those of other statements.
+        const hasKeys = effect.result.matched === 0 || (key !== undefined && this.#kinds.length === 1);
+        const document = (hasKeys && effect.document) || this.#decoder.decode(effect.change.body);
+        this.#noteWritten(document, write.key, at);
       }
       return effect;
     };
