@@ -44,8 +44,35 @@ test('tables are created, listed in pages and deleted', async () => {
     service.listTables({ queryOptions: { filter: "TableName lt 'm'" } }).byPage({ maxPageSize: 2 }),
   );
   expect(pages.map((page) => page.map(({ name }) => name))).toEqual([['listA', 'listB'], ['listC']]);
-  expect(await refusal(service.createTable('1st'))).toBe('400 InvalidResourceName');
   expect(await refusal(service.getProperties())).toBe('501 NotImplemented');
+});
+
+test.each(['my-table', 'audit_log', 'a', '2024Logs', "it's (new)", ' a+b & c.d', 'Größe表', '5%', 'n'.repeat(254)])(
+  'a table can be named %s',
+  async (name) => {
+    const service = TableServiceClient.fromConnectionString(server.apis.table, OPTIONS);
+    const names = async () => (await all(service.listTables())).map((one) => one.name);
+    const table = await makeTable(name);
+    await table.createEntity(key);
+    await table.updateEntity({ ...key, n: 1 });
+    await table.submitTransaction([
+      ['create', { ...key, rowKey: 's' }],
+      ['update', { ...key, m: 2 }],
+    ]);
+    expect(await table.getEntity('p', 'r')).toMatchObject({ n: 1, m: 2 });
+    const sas = new AzureSASCredential(generateTableSas(name, CREDENTIAL, { permissions: { query: true } }));
+    expect(await all(new TableClient(table.url, name, sas, OPTIONS).listEntities())).toHaveLength(2);
+    expect(await names()).toContain(name);
+    await table.deleteTable();
+    expect(await names()).not.toContain(name);
+  },
+);
+
+test('a name that Azure refuses, or that reads as another address, makes no table', async () => {
+  const service = TableServiceClient.fromConnectionString(server.apis.table, OPTIONS);
+  const addresses = ['Tables', '$batch', 'other()', "Tables('other')", "other(RowKey='r')"];
+  for (const name of ['a/b', 'a\\b', 'a#', 'a?', 'a ', 'n'.repeat(255), ...addresses])
+    expect(await refusal(service.createTable(name)), name).toBe('400 InvalidResourceName');
 });
 
 test('every Edm type, odd keys and reserved names round-trip, and SQL reads them', async () => {

@@ -1,16 +1,12 @@
 import { DatabaseError, type ErrorCode } from '../../errors/index.ts';
 import type { HttpResponse } from '../../runtime/index.ts';
-import { odataError } from '../protocol/index.ts';
+import { odataError, TABLE_LAYOUT } from '../protocol/index.ts';
 
 /** The status and the default message of each error code. */
 const ERRORS = {
   InvalidInput: [400, 'One of the request inputs is not valid.'],
   InvalidUri: [400, 'The requested URI does not represent any resource on the server.'],
-  OutOfRangeInput: [400, 'A table name has 3 to 63 characters.'],
-  InvalidResourceName: [
-    400,
-    "A table name has letters and digits, starts with a letter and is not 'Tables'.",
-  ],
+  InvalidResourceName: [400, TABLE_LAYOUT.nameRule],
   PropertiesNeedValue: [400, 'An entity needs a PartitionKey and a RowKey.'],
   PropertyNameInvalid: [400, 'The property name is invalid.'],
   PropertyNameTooLong: [400, 'A property name has at most 255 characters.'],

@@ -11,10 +11,19 @@ const SELECT_MAX = 255;
 const quote = JSON.stringify;
 const BETWEEN_ELEMENTS = Buffer.from('},{');
 
+/** The detour through UTF-8 replaces lone surrogates, which an item written through SQL may have. */
+function escaped(text: string): string {
+  return encodeURIComponent(Buffer.from(text).toString());
+}
+
+/** Clients double the quotes of a key, but not those of a table's name. */
+export function tableLink(table: string): string {
+  return `Tables('${escaped(table)}')`;
+}
+
 export function entityLink(table: string, key: EntityKey): string {
-  // The detour through UTF-8 replaces lone surrogates, which an item written through SQL may have.
-  const literal = (text: string) => encodeURIComponent(Buffer.from(text).toString().replaceAll("'", "''"));
-  return `${literal(table)}(PartitionKey='${literal(key.partitionKey)}',RowKey='${literal(key.rowKey)}')`;
+  const literal = (text: string) => escaped(text.replaceAll("'", "''"));
+  return `${escaped(table)}(PartitionKey='${literal(key.partitionKey)}',RowKey='${literal(key.rowKey)}')`;
 }
 
 function member(name: string, value: EdmValue | undefined, annotations: Annotations): string {
@@ -100,7 +109,7 @@ export class ODataWriter {
 
   /** The members of a table, for `element` or `feed`. */
   table(name: string): Buffer {
-    const links = this.#level === 'full' ? this.#links('Tables', `Tables('${name}')`) : '';
+    const links = this.#level === 'full' ? this.#links('Tables', tableLink(name)) : '';
     return Buffer.from(`${links}"TableName":${quote(name)}`);
   }
 

@@ -21,7 +21,7 @@ export interface TableRequest {
 }
 
 const TARGET = /^(?:https?:\/\/[^/]*)?((?:\/([\w-]+)(?=\/))?\/+([^?]*))(?:\?(.*))?$/s;
-const KEYS = /^(PartitionKey|RowKey)='((?:[^']|'')*)', ?(PartitionKey|RowKey)='((?:[^']|'')*)'$/;
+const KEYS = /^\((PartitionKey|RowKey)='((?:[^']|'')*)', ?(PartitionKey|RowKey)='((?:[^']|'')*)'\)$/;
 const PATH_LENGTH_MAX = 16_384;
 const NO_QUERY = new URLSearchParams();
 
@@ -49,13 +49,14 @@ function decode(text: string): string {
 
 function readResource(text: string): Pick<TableRequest, 'resource' | 'table' | 'key'> {
   if (text === '$batch') return { resource: 'batch', table: '' };
-  const [, table, selector = ''] = /^([^(/]+)(?:\((.*)\))?$/s.exec(text) ?? [];
-  if (table === undefined) throw new TableError('InvalidUri');
-  if (table.toLowerCase() === 'tables') {
-    if (selector === '') return { resource: 'tables', table: '' };
-    if (/^'.*'$/.test(selector)) return { resource: 'table', table: selector.slice(1, -1) };
-  }
-  if (selector === '') return { resource: 'entities', table };
+  if (/^tables(\(\))?$/i.test(text)) return { resource: 'tables', table: '' };
+  const named = /^tables\('(.*)'\)$/is.exec(text)?.[1];
+  if (named !== undefined) return { resource: 'table', table: named };
+  // A table's name may have parentheses of its own.
+  const start = text.search(/\((?:PartitionKey=|RowKey=|\)$)/);
+  const [table, selector] = start < 0 ? [text, '()'] : [text.slice(0, start), text.slice(start)];
+  if (table === '' || table.includes('/')) throw new TableError('InvalidUri');
+  if (selector === '()') return { resource: 'entities', table };
   const [, firstName, first = '', secondName, second = ''] = KEYS.exec(selector) ?? [];
   if (firstName === secondName)
     throw new TableError('InvalidInput', "Address an entity as (PartitionKey='p',RowKey='r').");

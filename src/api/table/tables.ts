@@ -11,6 +11,7 @@ import type { Exchange } from './exchange.ts';
 import { matches } from './filter.ts';
 import { parseFilter } from './filter-parser.ts';
 import { authorizeDefinition, authorizeListing } from './grant.ts';
+import { tableLink } from './odata-writer.ts';
 import { readJsonBody, readTop } from './request.ts';
 
 const DATABASE = TABLE_LAYOUT.database;
@@ -53,11 +54,10 @@ export async function createTable({ context, request, grant, writer }: Exchange)
   const id = readJsonBody(request.http).TableName;
   if (typeof id !== 'string') throw new TableError('PropertiesNeedValue', 'The body needs a TableName.');
   await addTable(context.engine, id);
-  return writer.created('Tables', `Tables('${id}')`, () => writer.table(id));
+  return writer.created('Tables', tableLink(id), () => writer.table(id));
 }
 
 export async function addTable({ resources }: Engine, id: string, throughput?: Throughput): Promise<void> {
-  if (id.length < 3 || id.length > 63) throw new TableError('OutOfRangeInput');
   if (!TABLE_LAYOUT.name.test(id)) throw new TableError('InvalidResourceName');
   await resources.createDatabase({ id: DATABASE }, undefined, MODEL).catch((error: unknown) => {
     if (!hasCode(error, 'Conflict')) throw error;

@@ -74,8 +74,7 @@ export const TABLE: Family = {
   api: 'table',
   createDatabase: databaseCreator({ api: 'table' }),
   createContainer({ hosted, container: id, throughput, timeMs }, databaseRid) {
-    if (!TABLE_LAYOUT.name.test(id))
-      throw badRequest("A table's name has 3 to 63 letters and digits, and begins with a letter.");
+    if (!TABLE_LAYOUT.name.test(id)) throw badRequest(TABLE_LAYOUT.nameRule);
     const definition = normalizeContainer({ id, ...TABLE_LAYOUT.definition }, { model: { api: 'table' } });
     return hosted.directory.execute({ kind: 'createContainer', databaseRid, definition, throughput, timeMs });
   },
