@@ -20,6 +20,7 @@ import type { Condition } from '../planner/condition.ts';
 import { conditionSteps, findCondition } from '../planner/condition-finder.ts';
 import { itemPathNames, namesWithin, type PathNames } from '../planner/element-condition.ts';
 import { LastAccess } from '../planner/last-access.ts';
+import { unnestedSteps } from '../planner/unnesting.ts';
 import type { QuerySpec } from '../query-spec.ts';
 import { cacheKeyOf, nameParametersOf } from '../syntax/name-parameters.ts';
 import { parseInTurns, parseQuery, TEXT_AT_ONCE } from '../syntax/parser.ts';
@@ -80,6 +81,8 @@ export interface CompiledQuery {
   readonly predicate: Predicate | undefined;
   /** The whole WHERE clause, in terms of what an index could answer. */
   readonly condition: Condition | undefined;
+  /** A query on the items whose WHERE holds for every item that adds to the result. It need not be runnable. */
+  readonly filtering: Query;
   /** Caches the latest access path. Undefined if the query is long, or its plan may differ between runs. */
   readonly lastAccess: LastAccess | undefined;
   readonly projection: Projection;
@@ -153,7 +156,8 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
   const expressionCount = binder.steps.total;
   yield;
   const { reader, readerTree } = readerOf(tree, block);
-  const condition = yield* conditionOf(tree, readerTree, binder);
+  const unnested = itemQuery(tree).from && (yield* unnestedSteps(tree));
+  const condition = yield* conditionOf(tree, readerTree, unnested, binder);
   yield;
   const itemNames = itemAliases(tree);
   const order = compileOrder(text, tree, block, binder);
@@ -187,6 +191,7 @@ export function* compileSteps(text: string, parsed: Query): Steps<CompiledQuery>
     reader,
     predicate: reader.predicate,
     condition,
+    filtering: unnested ?? itemQuery(tree),
     lastAccess: text.length <= TEXT_AT_ONCE && isTimeless(binder) ? new LastAccess() : undefined,
     projection: block.projection,
     isGathering: isGathering(block),
@@ -300,14 +305,21 @@ function readerOf(tree: Query, block: Block): { reader: Block; readerTree: Query
 /**
  * The index condition of `reader`, which is `tree` or a subquery of it. The binder is in the scope of `tree`.
  */
-function* conditionOf(tree: Query, reader: Query, binder: Binder): Steps<Condition | undefined> {
-  const innermost = itemQuery(reader);
-  const { where } = innermost;
-  if (innermost === tree) return where && (yield* conditionOn(where, tree, binder));
-  const narrowed = where && (yield* conditionWithin(innermost, where, binder));
-  if (innermost === reader) return narrowed;
-  // The enclosing queries filter the rows further, so the condition is not exact.
-  return narrowed === undefined ? { kind: 'opaque' } : { kind: 'opaque', narrowed };
+function* conditionOf(
+  tree: Query,
+  reader: Query,
+  unnested: Query | undefined,
+  binder: Binder,
+): Steps<Condition | undefined> {
+  const filtering = unnested ?? itemQuery(reader);
+  const { where } = filtering;
+  if (filtering === tree) return where && (yield* conditionOn(where, tree, binder));
+  const narrowed = where && (yield* conditionWithin(filtering, where, binder));
+  if (filtering === reader) return narrowed;
+  if (narrowed?.kind === 'opaque') return narrowed;
+  // The condition is not exact: the query may filter the rows further.
+  if (narrowed !== undefined) return { kind: 'opaque', narrowed };
+  return itemQuery(reader) === reader ? undefined : { kind: 'opaque' };
 }
 
 /** The index condition of a subquery in FROM, whose aliases need a scope of their own. */

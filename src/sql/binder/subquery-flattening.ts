@@ -8,7 +8,7 @@
  * If the subquery's row is not just one of its aliases, its projection becomes a JOIN without FROM, and is
  * also inlined into ORDER BY.
  */
-import { outputNames } from '../eval/projection.ts';
+import { selectedRow } from '../eval/projection.ts';
 import type { Expression, Query, Selection, Source } from '../syntax/syntax.ts';
 import { mapParts } from '../syntax/syntax-rewriter.ts';
 import { aliasOf, isAggregating, itemAliases } from './block.ts';
@@ -77,18 +77,9 @@ function flatten(outer: Query, freshName: () => string): Query | undefined {
 }
 
 /** A row of the query as one expression. */
-function rowOf({ selection, from = [] }: Query, { location }: Source): Expression | undefined {
-  if (selection.kind === 'value') return selection.expression;
-  if (selection.kind === 'star') {
-    const [name] = from.map(aliasOf);
-    return name === undefined || from.length > 1 ? undefined : { kind: 'name', name, location };
-  }
-  const names = outputNames(selection.items);
-  const members = selection.items.map(({ expression }, place) => ({
-    name: names[place] ?? '',
-    value: expression,
-  }));
-  return { kind: 'object', members, span: location };
+function rowOf(query: Query, { location }: Source): Expression | undefined {
+  const alias = query.from?.length === 1 ? query.from.map(aliasOf)[0] : undefined;
+  return selectedRow(query) ?? (alias === undefined ? undefined : { kind: 'name', name: alias, location });
 }
 
 /** Renames every declaration and use of an alias at any depth. `to` must not occur in the query. */

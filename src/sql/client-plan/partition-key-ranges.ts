@@ -17,13 +17,14 @@ import {
 } from '../../resource/index.ts';
 import { isPrimitive, type Value } from '../../scan/index.ts';
 import { Binder, type Frame } from '../binder/binder.ts';
-import { itemAliases, itemQuery } from '../binder/block.ts';
+import { itemAliases } from '../binder/block.ts';
 import type { CompiledQuery } from '../binder/compiled-query.ts';
 import { pathOf } from '../binder/document-path.ts';
 import { isFalse, isLiteral } from '../binder/literal.ts';
 import { compileExpression } from '../eval/evaluate.ts';
 import { exactText } from '../eval/like-pattern.ts';
 import { LATER } from '../eval/long-work.ts';
+import { plainForm } from '../planner/plain-form.ts';
 import type { CallNode, Expression, InNode, LikeNode } from '../syntax/syntax.ts';
 
 /** A part of the key space as clients of query plans see it. */
@@ -60,7 +61,7 @@ export function* partitionKeyRanges(
   frame: Frame,
   definition: PartitionKeyDefinition,
 ): Steps<PlanRange[]> {
-  const { where } = itemQuery(compiled.tree);
+  const { where } = compiled.filtering;
   if (!compiled.readsItems) return [FIRST_RANGE];
   if (where === undefined) return [FULL_RANGE];
   const finder = new KeyFinder(compiled, frame, definition);
@@ -86,7 +87,7 @@ class KeyFinder {
   readonly #components: ReadonlyMap<string, number>;
 
   constructor(compiled: CompiledQuery, frame: Frame, definition: PartitionKeyDefinition) {
-    this.#aliases = itemAliases(itemQuery(compiled.tree));
+    this.#aliases = itemAliases(compiled.filtering);
     this.#binder = new Binder();
     for (const name of compiled.parameterNames) this.#binder.layout.parameterSlot(name);
     this.#frame = frame;
@@ -95,7 +96,8 @@ class KeyFinder {
     );
   }
 
-  *findSteps(expression: Expression): Steps<Keys> {
+  *findSteps(written: Expression): Steps<Keys> {
+    const expression = plainForm(written);
     if (expression.kind === 'in' && !isLiteral(expression, 'parameters')) {
       return yield* this.#inSteps(expression);
     }

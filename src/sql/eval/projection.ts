@@ -3,7 +3,7 @@ import { emptyObject } from '../../scan/index.ts';
 import type { Binder, Evaluator, Frame } from '../binder/binder.ts';
 import { pathOf } from '../binder/document-path.ts';
 import { ITEM_SLOT } from '../binder/frame-layout.ts';
-import type { Expression, SelectItem, Selection } from '../syntax/syntax.ts';
+import type { Expression, Query, SelectItem, Selection } from '../syntax/syntax.ts';
 import { duplicateName } from '../syntax/syntax-error.ts';
 import { expressionSteps } from './evaluate.ts';
 import { checkRowLength } from './long-values.ts';
@@ -146,4 +146,12 @@ export function outputNames(items: readonly SelectItem[]): string[] {
 export function impliedName(expression: Expression): string | undefined {
   if (expression.kind === 'member') return expression.parameter === undefined ? expression.name : undefined;
   return expression.kind === 'name' ? expression.name : undefined;
+}
+
+/** A row of the query as one expression; undefined for `SELECT *`. */
+export function selectedRow({ selection }: Query): Expression | undefined {
+  if (selection.kind !== 'list') return selection.kind === 'value' ? selection.expression : undefined;
+  const names = outputNames(selection.items);
+  const members = selection.items.map(({ expression }, at) => ({ name: names[at] ?? '', value: expression }));
+  return { kind: 'object', members, span: { start: 0, end: 0 } };
 }

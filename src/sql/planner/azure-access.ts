@@ -1,6 +1,6 @@
 /**
  * Azure's indexes answer fewer conditions than ours: none on a property within `UPPER`, `LOWER` or a
- * mathematical function.
+ * mathematical function, and none that compares with the current time.
  */
 import type { IndexCoverage } from '../../scan/index.ts';
 import { isSamePath } from '../binder/document-path.ts';
@@ -25,6 +25,18 @@ export function needsItemInAzure(expression: Expression): boolean {
       isWrapped ||= !isLiteral(node, 'execution');
   });
   return isWrapped && !isComputed;
+}
+
+/** Whether an expression reads a clock that Azure reads for each item, unlike those that end in `Static`. */
+export function readsClock(expression: Expression): boolean {
+  let isFound = false;
+  forEachPart(expression, (node) => {
+    isFound ||=
+      node.kind === 'call' &&
+      !node.isUserDefined &&
+      /^GetCurrent(DateTime|Ticks|Timestamp)$/i.test(node.name);
+  });
+  return isFound;
 }
 
 /** The condition as Azure's indexes see it; the same object if they see all of it. */

@@ -21,11 +21,12 @@ import { compileExpression, compilePredicate } from '../eval/evaluate.ts';
 import { likePrefix } from '../eval/like-pattern.ts';
 import { indexedExpressions } from '../syntax/indexed-expressions.ts';
 import { type CallNode, type Expression, forEachPart, type LikeNode } from '../syntax/syntax.ts';
-import { needsItemInAzure } from './azure-access.ts';
+import { needsItemInAzure, readsClock } from './azure-access.ts';
 import { findCaseless } from './caseless-condition.ts';
 import { candidatesOf, isOfComputed } from './computed-condition.ts';
 import type { Comparison, Condition, PrefixCondition, TypeCheck, ValuesCondition } from './condition.ts';
 import { existsSteps, type PathNames } from './element-condition.ts';
+import { impliedExists, plainForm } from './plain-form.ts';
 
 const MIRRORED = { '=': '=', '<': '>', '<=': '>=', '>': '<', '>=': '<=' } as const satisfies Record<
   Comparison,
@@ -88,10 +89,13 @@ export function findCondition(expression: Expression, names: PathNames, binder: 
   return finish(conditionSteps(expression, names, binder));
 }
 
-export function* conditionSteps(expression: Expression, names: PathNames, binder: Binder): Steps<Condition> {
-  if (expression.kind === 'subquery') {
+export function* conditionSteps(written: Expression, names: PathNames, binder: Binder): Steps<Condition> {
+  const expression = plainForm(written);
+  const exists = expression.kind === 'binary' ? impliedExists(expression) : expression;
+  if (exists?.kind === 'subquery') {
     const find = (where: Expression, inner: PathNames) => conditionSteps(where, inner, binder);
-    return (yield* existsSteps(expression, names, find)) ?? OPAQUE;
+    const narrowed = yield* existsSteps(exists, names, find);
+    return narrowed === undefined ? OPAQUE : exists === expression ? narrowed : { kind: 'opaque', narrowed };
   }
   if (expression.kind !== 'logical' || isLiteral(expression, 'execution'))
     return findOne(expression, names, binder);
@@ -115,6 +119,8 @@ function findOne(expression: Expression, names: PathNames, binder: Binder): Cond
   let found = isKnown ? lookUp : findTested(expression, names, binder);
   if (!isKnown && needsItemInAzure(expression)) found = { ...found, needsItemInAzure: true };
   else if (isKnown && isOfComputed(found)) found = candidatesOf(found);
+  if (binder.calls.stable > 0 && found.kind !== 'fixed' && readsClock(expression))
+    found = { ...found, needsItemInAzure: true };
   // Long queries have no `LastAccess`, the only user of `isOfText`.
   return binder.isPiecemeal || hasParameters(expression) ? found : { ...found, isOfText: true };
 }

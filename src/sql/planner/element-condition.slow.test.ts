@@ -42,7 +42,7 @@ test.each<[query: string, loads: number]>([
   ['SELECT VALUE t FROM c JOIN t IN c.tags WHERE t = "t7"', 6],
   ['SELECT VALUE t.n FROM c JOIN k IN c.kids JOIN t IN k.toys WHERE t.n = 5 AND k.g = 5', 4],
   ['SELECT VALUE k FROM k IN c.kids WHERE k.g = 17', 20],
-  ['SELECT VALUE k.g FROM c JOIN (SELECT VALUE x FROM x IN c.kids) AS k WHERE k.g = 17', 400],
+  ['SELECT VALUE k.g FROM c JOIN (SELECT VALUE x FROM x IN c.kids) AS k WHERE k.g = 17', 20],
   ['SELECT VALUE c.id FROM c WHERE ARRAY_CONTAINS(c.kids, {g: 9, name: "k9"}, true)', 10],
   ['SELECT VALUE c.id FROM c WHERE ARRAY_CONTAINS_ANY(c.tags, "t1", "t2")', 12],
   ['SELECT VALUE c.id FROM c WHERE ARRAY_CONTAINS_ALL(c.tags, "t1", 1)', 8],

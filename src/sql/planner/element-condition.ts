@@ -17,6 +17,7 @@ import { indexedPath } from '../../scan/index.ts';
 import { isAggregating } from '../binder/block.ts';
 import type { Expression, Query, Source, SubqueryNode } from '../syntax/syntax.ts';
 import { type Condition, elementDemands } from './condition.ts';
+import { iteratesPath } from './unnesting.ts';
 
 /** Maps aliases to their paths: the empty path for the item, and a path with `[]` for array elements. */
 export type PathNames = ReadonlyMap<string, readonly PathSegment[]>;
@@ -61,13 +62,12 @@ export function* existsSteps(
   find: Finder,
 ): Steps<Condition | undefined> {
   const { from = [], where } = query;
-  const [source] = from;
-  if (form !== 'EXISTS' || source?.iterates !== true || query.groupBy !== undefined || isAggregating(query))
+  if (form !== 'EXISTS' || !from.every(iteratesPath) || query.groupBy !== undefined || isAggregating(query))
     return undefined;
   const names = namesWithin(from, outer);
-  const name = source.alias;
+  const name = from[0]?.alias;
   const elements = name === undefined ? undefined : names.get(name);
-  if (elements === undefined) return undefined;
+  if (elements === undefined) return where && { kind: 'opaque', narrowed: yield* find(where, names) };
   const condition: Condition =
     where === undefined
       ? { kind: 'type', path: indexedPath(elements), type: 'defined', isNegated: false }
