@@ -155,12 +155,21 @@ export {
   type MongoRole,
   type MongoRoleName,
 } from './security/mongo-roles.ts';
-export { BUILT_IN_ROLES, DATA_ACTIONS, rolesOf, scopeCovers, scopesAllowing } from './security/roles.ts';
+export {
+  actionsOf,
+  BUILT_IN_ROLES,
+  DATA_ACTIONS,
+  type RoleApi,
+  roleSetOf,
+  scopeCovers,
+  scopesAllowing,
+} from './security/roles.ts';
 export {
   KEY_KINDS,
   type KeyKind,
   type RoleAssignment,
   type RoleDefinition,
+  type RoleSet,
   type Security,
   securityOf,
 } from './security/security.ts';

@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { TableClient, TableServiceClient } from '@azure/data-tables';
 import { beforeAll, expect, test } from 'vitest';
 import { managementClient } from '../../harness/provider.ts';
+import { KEY } from '../../harness/sdks.ts';
 import { TestedServer } from '../../harness/tested-server.ts';
 
 const ORIGIN = 'http://app.example';
@@ -72,6 +73,28 @@ test('a reader of the account lists and queries, but does not write', async () =
   expect((await service.listTables().next()).value.name).toBe('mine');
   expect((await table('other').listEntities().next()).value).toMatchObject(ONE);
   expect(await statusOf(table('other').deleteEntity('p', 'r'))).toBe(403);
+});
+
+test("a role of the Table API opens tables, whatever the case of the principal's GUID", async () => {
+  const principalId = 'C9DA6455-213D-42C9-9A79-3E9149A57833';
+  const { resourceId } = server.process;
+  const properties = {
+    roleDefinitionId: `${resourceId}/tableRoleDefinitions/00000000-0000-0000-0000-000000000001`,
+    principalId,
+    scope: `${resourceId}/dbs/TablesDB/colls/mine`,
+  };
+  const url = `${server.management}${resourceId}/tableRoleAssignments/a?api-version=2025-05-01-preview`;
+  const headers = { authorization: `Bearer ${KEY}`, 'content-type': 'application/json' };
+  expect((await fetch(url, { method: 'PUT', headers, body: JSON.stringify({ properties }) })).status).toBe(
+    200,
+  );
+  const { table } = await signIn(principalId.toLowerCase());
+  expect(await table('mine').getEntity('p', 'r')).toMatchObject(ONE);
+  const refused = [table('mine').upsertEntity(ONE), table('other').getEntity('p', 'r')];
+  expect(await Promise.all(refused.map(statusOf))).toEqual([403, 403]);
+  // Other names are case-sensitive.
+  await signIn('Ada', 'reader');
+  expect(await statusOf((await signIn('ada')).table('mine').getEntity('p', 'r'))).toBe(403);
 });
 
 test('a token needs to be valid, and to have a role', async () => {

@@ -47,26 +47,33 @@ test('tables are created, listed in pages and deleted', async () => {
   expect(await refusal(service.getProperties())).toBe('501 NotImplemented');
 });
 
-test.each(['my-table', 'audit_log', 'a', '2024Logs', "it's (new)", ' a+b & c.d', 'Größe表', '5%', 'n'.repeat(254)])(
-  'a table can be named %s',
-  async (name) => {
-    const service = TableServiceClient.fromConnectionString(server.apis.table, OPTIONS);
-    const names = async () => (await all(service.listTables())).map((one) => one.name);
-    const table = await makeTable(name);
-    await table.createEntity(key);
-    await table.updateEntity({ ...key, n: 1 });
-    await table.submitTransaction([
-      ['create', { ...key, rowKey: 's' }],
-      ['update', { ...key, m: 2 }],
-    ]);
-    expect(await table.getEntity('p', 'r')).toMatchObject({ n: 1, m: 2 });
-    const sas = new AzureSASCredential(generateTableSas(name, CREDENTIAL, { permissions: { query: true } }));
-    expect(await all(new TableClient(table.url, name, sas, OPTIONS).listEntities())).toHaveLength(2);
-    expect(await names()).toContain(name);
-    await table.deleteTable();
-    expect(await names()).not.toContain(name);
-  },
-);
+test.each([
+  'my-table',
+  'audit_log',
+  'a',
+  '2024Logs',
+  "it's (new)",
+  ' a+b & c.d',
+  'Größe表',
+  '5%',
+  'n'.repeat(254),
+])('a table can be named %s', async (name) => {
+  const service = TableServiceClient.fromConnectionString(server.apis.table, OPTIONS);
+  const names = async () => (await all(service.listTables())).map((one) => one.name);
+  const table = await makeTable(name);
+  await table.createEntity(key);
+  await table.updateEntity({ ...key, n: 1 });
+  await table.submitTransaction([
+    ['create', { ...key, rowKey: 's' }],
+    ['update', { ...key, m: 2 }],
+  ]);
+  expect(await table.getEntity('p', 'r')).toMatchObject({ n: 1, m: 2 });
+  const sas = new AzureSASCredential(generateTableSas(name, CREDENTIAL, { permissions: { query: true } }));
+  expect(await all(new TableClient(table.url, name, sas, OPTIONS).listEntities())).toHaveLength(2);
+  expect(await names()).toContain(name);
+  await table.deleteTable();
+  expect(await names()).not.toContain(name);
+});
 
 test('a name that Azure refuses, or that reads as another address, makes no table', async () => {
   const service = TableServiceClient.fromConnectionString(server.apis.table, OPTIONS);

@@ -29,7 +29,13 @@ export interface RoleAssignment {
   readonly scope: string;
 }
 
-export interface Security {
+export interface RoleSet {
+  readonly roles: readonly RoleDefinition[];
+  readonly assignments: readonly RoleAssignment[];
+}
+
+/** Its own roles are those of the NoSQL API. */
+export interface Security extends RoleSet {
   readonly keys: Readonly<Partial<Record<KeyKind, KeyGeneration>>>;
   /** IPv4 addresses and CIDR ranges; an empty list admits every client. */
   readonly ipRules: readonly string[];
@@ -39,8 +45,7 @@ export interface Security {
   readonly disableLocalAuth: boolean;
   /** Only the resource provider changes databases, containers, throughput and scripts. */
   readonly disableKeyBasedMetadataWriteAccess?: boolean;
-  readonly roles: readonly RoleDefinition[];
-  readonly assignments: readonly RoleAssignment[];
+  readonly table?: RoleSet;
   readonly mongo?: MongoAccess;
   /** A server has run the account with another key than the public one. */
   readonly hasHadOwnKey?: boolean;

@@ -72,7 +72,7 @@ export class Provider {
 
   /**
    * Throws the errors that `send` would throw, as far as they can be foreseen. Without a body, it checks only
-   * rights and locks.
+   * rights and locks. The resource group need not exist, since the caller may be about to create it.
    */
   check(outer: Call, inner: InnerRequest): void {
     const { route, call } = this.#admit(requestOf(outer, inner), outer.caller);
@@ -91,6 +91,10 @@ export class Provider {
 
   async #serve(request: HttpRequest, caller: Caller): Promise<HttpResponse> {
     const { route, call } = this.#admit(request, caller);
+    if (route.path.includes('{group}/')) {
+      const group = this.store.state.groups.find(({ name }) => sameName(name, call.param('group')));
+      found(group, `Resource group '${call.param('group')}'`, 'ResourceGroupNotFound');
+    }
     return route.run(call);
   }
 
@@ -103,10 +107,6 @@ export class Provider {
     const param = (name: string) => values.get(name) ?? '';
     if (values.has('subscription') && param('subscription') !== SUBSCRIPTION_ID)
       throw new ProviderError(404, 'SubscriptionNotFound', `The only subscription is ${SUBSCRIPTION_ID}.`);
-    if (route.path.includes('{group}/')) {
-      const group = this.store.state.groups.find(({ name }) => sameName(name, param('group')));
-      found(group, `Resource group '${param('group')}'`, 'ResourceGroupNotFound');
-    }
     if (caller.isConfined) this.#confine(caller, route, param('account'));
     const { publicUrl } = this.options;
     const call: Call = {

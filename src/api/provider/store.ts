@@ -42,6 +42,8 @@ export interface LockRecord {
 /** A stored deployment. It holds no secure parameter and no key. */
 export interface DeploymentRecord {
   readonly id: string;
+  /** Only a deployment to the subscription has one. */
+  readonly location?: string;
   readonly tags: JsonObject;
   /** As the API shows them. */
   readonly properties: JsonObject;

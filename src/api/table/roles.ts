@@ -14,8 +14,10 @@ export interface Roles {
 /** `table` is empty for the list of tables. */
 export function authorizeByRole({ security, principals }: Roles, action: Action, table: string): void {
   const scope = `/dbs/${TABLE_LAYOUT.database}${table === '' ? '' : `/colls/${table}`}`;
-  if (scopesAllowing(security, principals, DATA_ACTIONS[action]).some((outer) => scopeCovers(outer, scope)))
-    return;
+  for (const api of ['table', 'sql'] as const) {
+    const granted = scopesAllowing(security, principals, DATA_ACTIONS[action], api);
+    if (granted.some((outer) => scopeCovers(outer, scope))) return;
+  }
   throw new TableError(
     'AuthorizationPermissionMismatch',
     `Principal [${principals[0]}] does not have required RBAC permissions to perform action ` +

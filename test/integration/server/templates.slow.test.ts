@@ -1,50 +1,24 @@
 /** Template deployments through the resource provider. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { expect, test, vi } from 'vitest';
-import { accountResourceId, groupId } from '../../../src/api/protocol/index.ts';
-import { KEY, scratchFolders, serve } from './managed-server.ts';
+import { expect, test } from 'vitest';
+import { accountResourceId } from '../../../src/api/protocol/index.ts';
+import { KEY, scratchFolders } from './managed-server.ts';
+import {
+  ACCOUNTS,
+  account,
+  bodyOf,
+  DEPLOYMENTS,
+  database,
+  GROUP,
+  nested,
+  OWN,
+  output,
+  resource,
+  start,
+} from './templates.ts';
 
-const ACCOUNTS = 'Microsoft.DocumentDB/databaseAccounts';
-const GROUP = groupId('orrery');
-const OWN = accountResourceId('orrery');
-const DEPLOYMENTS = `${GROUP}/providers/Microsoft.Resources/deployments`;
 const SECRET = 'Hunter2-secret';
 const newFolder = scratchFolders();
-
-const bodyOf = (template, values = {}, more = {}) => {
-  const parameters = Object.fromEntries(Object.entries(values).map(([name, value]) => [name, { value }]));
-  return {
-    properties: { mode: 'Incremental', template: { resources: [], ...template }, parameters, ...more },
-  };
-};
-const resource = (type, name, more = {}) => ({ type, name, apiVersion: '2024-11-15', ...more });
-const database = (id, more = {}) =>
-  resource(`${ACCOUNTS}/sqlDatabases`, `orrery/${id}`, { properties: { resource: { id } }, ...more });
-const account = (name, properties = {}) =>
-  resource(ACCOUNTS, name, { properties: { locations: [{ locationName: 'westus' }], ...properties } });
-const nested = (name, template, parameters = {}) =>
-  resource('Microsoft.Resources/deployments', name, {
-    properties: {
-      expressionEvaluationOptions: { scope: 'inner' },
-      parameters,
-      template: { resources: [], ...template },
-    },
-  });
-const output = (value, type = 'string') => ({ type, value });
-
-async function start(...flags) {
-  const storage = flags.includes('--data') ? [] : ['--ephemeral'];
-  const server = await serve(...storage, '--regions', 'West US', '--key', KEY, ...flags);
-  const read = async (id, options = {}) => (await server.ask(`GET ${id}`, options)).json();
-  async function deploy(body, name = 'd') {
-    const response = await server.ask(`PUT ${DEPLOYMENTS}/${name}`, { body });
-    expect(response.status, response.body).toBeLessThan(300);
-    const state = async () => (await read(`${DEPLOYMENTS}/${name}`)).properties;
-    await vi.waitUntil(async () => (await state()).provisioningState !== 'Running', 60_000);
-    return state();
-  }
-  return { ...server, read, deploy };
-}
 
 test.each([
   ['sql', 7],

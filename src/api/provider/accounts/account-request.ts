@@ -166,8 +166,9 @@ function readSecurity(properties: JsonObject): Partial<Security> {
   if (ipRules && ipRules.length > IP_RULES_MAX)
     throw badRequest(`At most ${IP_RULES_MAX} IP rules are allowed.`);
   const network = text(properties, 'publicNetworkAccess')?.toLowerCase();
-  if (network !== undefined && network !== 'enabled' && network !== 'disabled')
-    throw badRequest("'publicNetworkAccess' must be Enabled or Disabled.");
+  // No caller is inside a network security perimeter here, so one admits as few as `Disabled`.
+  if (network !== undefined && !['enabled', 'disabled', 'securedbyperimeter'].includes(network))
+    throw badRequest("'publicNetworkAccess' must be Enabled, Disabled or SecuredByPerimeter.");
   const disableLocalAuth = flag(properties, 'disableLocalAuth');
   const disableKeyBasedMetadataWriteAccess = flag(properties, 'disableKeyBasedMetadataWriteAccess');
   return {

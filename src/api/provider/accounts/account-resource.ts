@@ -5,6 +5,7 @@ import type { JsonObject } from '../../../base/index.ts';
 import { accountResourceId } from '../../protocol/index.ts';
 import type { HostedAccount } from '../hosted-account.ts';
 import { object } from '../http/fields.ts';
+import { sameName } from '../http/paths.ts';
 import type { Call } from '../http/route.ts';
 import type { AccountRecord } from '../store.ts';
 import { showIdentity, showSettings } from './recorded-settings.ts';
@@ -17,6 +18,7 @@ export const KEY_NAMES = {
   secondaryReadOnly: 'secondaryReadonlyMasterKey',
 } as const;
 
+const PERIMETER = 'SecuredByPerimeter';
 const REGION_STATES = { joining: 'Creating', leaving: 'Deleting', offline: 'Offline' } as const;
 /** Earlier API versions have `ipRangeFilter` in place of `ipRules`. */
 const IP_RULES_VERSION = '2020-04-01';
@@ -93,9 +95,10 @@ function distribution({ url }: Call, record: AccountRecord, hosted: HostedAccoun
   };
 }
 
-function access({ query }: Call, { createdAt }: AccountRecord, hosted: HostedAccount): JsonObject {
+function access({ query }: Call, { createdAt, settings }: AccountRecord, hosted: HostedAccount): JsonObject {
   const security = securityOf(hosted.directory.state);
   const { ipRules, isPublic, disableLocalAuth, keys } = security;
+  const hasPerimeter = sameName(String(settings?.publicNetworkAccess), PERIMETER);
   const generations = Object.entries(KEY_NAMES).flatMap(([kind, name]) => {
     const time = keys[kind as keyof typeof keys]?.atMs ?? createdAt;
     return time === undefined ? [] : [[name, { generationTime: new Date(time).toISOString() }]];
@@ -104,7 +107,7 @@ function access({ query }: Call, { createdAt }: AccountRecord, hosted: HostedAcc
     ...(String(query.get('api-version')) < IP_RULES_VERSION
       ? { ipRangeFilter: ipRules.join(',') }
       : { ipRules: ipRules.map((ipAddressOrRange) => ({ ipAddressOrRange })) }),
-    publicNetworkAccess: isPublic ? 'Enabled' : 'Disabled',
+    publicNetworkAccess: isPublic ? 'Enabled' : hasPerimeter ? PERIMETER : 'Disabled',
     disableLocalAuth,
     disableKeyBasedMetadataWriteAccess: security.disableKeyBasedMetadataWriteAccess ?? false,
     keysMetadata: Object.fromEntries(generations),

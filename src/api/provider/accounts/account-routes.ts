@@ -105,8 +105,8 @@ function readCreation(call: Call) {
   const body = call.body();
   checkNetwork(call);
   const wanted = readNewAccount(call);
-  const { regions, multipleWriteRegions, consistency } = wanted;
-  if (regions === undefined) throw badRequest("'locations' is required.");
+  const { multipleWriteRegions, consistency } = wanted;
+  const regions = wanted.regions ?? [regionNamed(required(text, body, 'location'))];
   const kind = text(body, 'kind') ?? 'GlobalDocumentDB';
   if (!KINDS.includes(kind)) throw badRequest(`'kind' must be one of ${KINDS.join(', ')}.`);
   const location = locationNamed(text(body, 'location') ?? regions[0] ?? '').name;

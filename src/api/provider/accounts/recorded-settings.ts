@@ -39,7 +39,7 @@ const MONGO_DEFAULTS: JsonObject = { apiProperties: {} };
 const UNRECORDED = new Set([
   ...['locations', 'readLocations', 'writeLocations', 'failoverPolicies', 'consistencyPolicy'],
   ...['enableMultipleWriteLocations', 'enableAutomaticFailover', 'enableBurstCapacity', 'capacity'],
-  ...['ipRules', 'ipRangeFilter', 'publicNetworkAccess', 'disableLocalAuth', 'keysMetadata'],
+  ...['ipRules', 'ipRangeFilter', 'disableLocalAuth', 'keysMetadata'],
   ...['disableKeyBasedMetadataWriteAccess', 'enablePerPartitionAutomaticFailover'],
   ...['capabilities', 'databaseAccountOfferType', 'provisioningState', 'instanceId', 'EnabledApiTypes'],
 ]);

@@ -1,12 +1,13 @@
 /** Data-plane role definitions and assignments. */
 import { isDeepStrictEqual } from 'node:util';
 import {
+  actionsOf,
   BUILT_IN_ROLES,
-  DATA_ACTIONS,
+  type RoleApi,
   type RoleAssignment,
   type RoleDefinition,
-  rolesOf,
-  type Security,
+  type RoleSet,
+  roleSetOf,
   scopeCovers,
   securityOf,
 } from '../../../account/index.ts';
@@ -25,38 +26,41 @@ const ASSIGNMENTS_MAX = 2000;
  * resource id.
  */
 interface Collection<T> {
+  readonly api: RoleApi;
   readonly segment: string;
-  readonly field: 'roles' | 'assignments';
-  all(security: Security): readonly T[];
+  readonly field: keyof RoleSet;
+  all(set: RoleSet): readonly T[];
   read(id: string, properties: JsonObject, account: string): T;
   show(entry: T, account: string): JsonObject;
 }
 
-const DEFINITIONS: Collection<RoleDefinition> = {
-  segment: 'sqlRoleDefinitions',
+const definitionsOf = (api: RoleApi): Collection<RoleDefinition> => ({
+  api,
+  segment: `${api}RoleDefinitions`,
   field: 'roles',
-  all: rolesOf,
+  all: ({ roles }) => [...BUILT_IN_ROLES[api], ...roles],
   read: (id, properties, account) => ({
     id,
     roleName: required(text, properties, 'roleName'),
     assignableScopes: required(texts, properties, 'assignableScopes').map((scope) =>
       readScope(scope, account),
     ),
-    ...grouped(required(objects, properties, 'permissions').map(readActions)),
+    ...grouped(required(objects, properties, 'permissions').map((one) => readActions(api, one))),
   }),
   show: (role, account) => ({
     roleName: role.roleName,
-    type: BUILT_IN_ROLES.includes(role) ? 'BuiltInRole' : 'CustomRole',
+    type: BUILT_IN_ROLES[api].includes(role) ? 'BuiltInRole' : 'CustomRole',
     assignableScopes: role.assignableScopes.map((scope) => account + scope),
     permissions: (role.permissions ?? [role.dataActions]).map((actions) => ({
       dataActions: [...actions],
       notDataActions: [],
     })),
   }),
-};
+});
 
-const ASSIGNMENTS: Collection<RoleAssignment> = {
-  segment: 'sqlRoleAssignments',
+const assignmentsOf = (api: RoleApi): Collection<RoleAssignment> => ({
+  api,
+  segment: `${api}RoleAssignments`,
   field: 'assignments',
   all: ({ assignments }) => assignments,
   read: (id, properties, account) => ({
@@ -66,20 +70,23 @@ const ASSIGNMENTS: Collection<RoleAssignment> = {
     scope: readScope(required(text, properties, 'scope'), account),
   }),
   show: ({ roleId, principalId, scope }, account) => ({
-    roleDefinitionId: `${account}/sqlRoleDefinitions/${roleId}`,
+    roleDefinitionId: `${account}/${api}RoleDefinitions/${roleId}`,
     principalId,
     scope: account + scope,
   }),
-};
+});
 
-export const ROLE_ROUTES: readonly Route[] = [...routesOf(DEFINITIONS), ...routesOf(ASSIGNMENTS)];
+export const ROLE_ROUTES: readonly Route[] = (['sql', 'table'] as const).flatMap((api) => [
+  ...routesOf(definitionsOf(api)),
+  ...routesOf(assignmentsOf(api)),
+]);
 
 function routesOf<T extends { readonly id: string }>(collection: Collection<T>): Route[] {
-  const { segment, field } = collection;
+  const { api, segment } = collection;
   const path = `${ACCOUNT}/${segment}/{role}`;
   const resources = (call: Call) => {
     const { id, hosted } = call.account();
-    return collection.all(securityOf(hosted.directory.state)).map((entry) => ({
+    return collection.all(roleSetOf(securityOf(hosted.directory.state), api)).map((entry) => ({
       id: `${id}/${segment}/${entry.id}`,
       name: entry.id,
       type: `Microsoft.DocumentDB/databaseAccounts/${segment}`,
@@ -95,7 +102,7 @@ function routesOf<T extends { readonly id: string }>(collection: Collection<T>):
     );
   const put = async (call: Call) => {
     const properties = required(object, call.body(), 'properties');
-    await replace(call, field, [collection.read(idOf(call), properties, call.account().id)]);
+    await replace(call, collection, [collection.read(idOf(call), properties, call.account().id)]);
     return read(call);
   };
   return [
@@ -106,7 +113,7 @@ function routesOf<T extends { readonly id: string }>(collection: Collection<T>):
       method: 'DELETE',
       path,
       right: 'administer',
-      run: (call) => replace(call, field, []).then(() => empty()),
+      run: (call) => replace(call, collection, []).then(() => empty()),
     },
   ];
 }
@@ -119,13 +126,13 @@ function idOf({ param }: Call): string {
 /** Replaces the entry that the path names with `entries`. An empty list deletes it. */
 async function replace(
   call: Call,
-  field: 'roles' | 'assignments',
+  { api, field }: Pick<Collection<unknown>, 'api' | 'field'>,
   entries: readonly object[],
 ): Promise<void> {
   const { record, hosted } = call.account();
-  if (field === 'roles' && BUILT_IN_ROLES.some(({ id }) => id === idOf(call)))
+  if (field === 'roles' && BUILT_IN_ROLES[api].some(({ id }) => id === idOf(call)))
     throw badRequest('A built-in role cannot be changed.');
-  const old = securityOf(hosted.directory.state);
+  const old = roleSetOf(securityOf(hosted.directory.state), api);
   if (
     isDeepStrictEqual(
       old[field].filter(({ id }) => id === idOf(call)),
@@ -133,18 +140,23 @@ async function replace(
     )
   )
     return;
-  const security = { [field]: [...old[field].filter(({ id }) => id !== idOf(call)), ...entries] };
-  checkRoles({ ...old, ...security });
+  const set = { ...old, [field]: [...old[field].filter(({ id }) => id !== idOf(call)), ...entries] };
+  checkRoles(api, set);
+  const security = api === 'sql' ? set : { table: set };
   // Roles have their own lock, so that access can be revoked during a long operation on the account.
   const release = call.provider.operations.lock([`${record.name}/roles`]);
   await hosted.directory.execute({ kind: 'changeSecurity', security }).finally(release);
 }
 
-function checkRoles(security: Security): void {
-  if (security.roles.length > ROLES_MAX || security.assignments.length > ASSIGNMENTS_MAX)
+function checkRoles(api: RoleApi, set: RoleSet): void {
+  if (set.roles.length > ROLES_MAX || set.assignments.length > ASSIGNMENTS_MAX)
     throw badRequest(`An account has at most ${ROLES_MAX} roles and ${ASSIGNMENTS_MAX} assignments.`);
-  const roles = new Map(rolesOf(security).map((role) => [role.id, role]));
-  for (const { id, roleId, scope } of security.assignments) {
+  const roles = new Map(
+    definitionsOf(api)
+      .all(set)
+      .map((role) => [role.id, role]),
+  );
+  for (const { id, roleId, scope } of set.assignments) {
     if (!roles.get(roleId)?.assignableScopes.some((outer) => scopeCovers(outer, scope)))
       throw badRequest(`The assignment '${id}' needs a role '${roleId}' that is assignable at its scope.`);
   }
@@ -161,10 +173,10 @@ function grouped(permissions: string[][]): Pick<RoleDefinition, 'dataActions' | 
   return { dataActions: permissions.flat(), ...(permissions.length > 1 && { permissions }) };
 }
 
-function readActions(permission: JsonObject): string[] {
+function readActions(api: RoleApi, permission: JsonObject): string[] {
   if (texts(permission, 'notDataActions')?.length) throw badRequest("'notDataActions' is not supported.");
   return required(texts, permission, 'dataActions').map((given) => {
-    const action = Object.values(DATA_ACTIONS).find((known) => sameName(known, given));
+    const action = actionsOf(api).find((known) => sameName(known, given));
     if (action === undefined) throw badRequest(`There is no data action '${given}'.`);
     return action;
   });

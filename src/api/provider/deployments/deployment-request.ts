@@ -12,7 +12,10 @@ import { asObject, invalid, memberOf, SECRECY, type Tracked } from './values.ts'
 export interface DeploymentRequest {
   readonly id: string;
   readonly name: string;
+  /** Empty in a deployment to the subscription. */
   readonly group: string;
+  /** Only a deployment to the subscription has one. */
+  readonly location: string | undefined;
   readonly template: JsonObject;
   /** The given parameters, by lower-case name. */
   readonly given: ReadonlyMap<string, Tracked>;
@@ -40,7 +43,7 @@ export function readDeploymentRequest(call: Call): DeploymentRequest {
   const body = parseDeploymentBody(call.request.body);
   const properties = required(object, body, 'properties');
   const template = templateOf(properties);
-  checkFunctions(template, new Map());
+  checkFunctions(template, new Map(), call.provider.options.settings?.skipForeignResources === true);
   const given = Object.entries(object(properties, 'parameters') ?? {}).map(
     ([key, entry]) =>
       [key.toLowerCase(), { value: readParameter(key, entry), secrecy: SECRECY.none }] as const,
@@ -50,6 +53,7 @@ export function readDeploymentRequest(call: Call): DeploymentRequest {
     id,
     name,
     group: call.param('group'),
+    location: call.param('group') === '' ? required(text, body, 'location') : undefined,
     template,
     given: new Map(given),
     tags: tagMap(body, 'tags') ?? {},
@@ -88,20 +92,23 @@ export function readParameter(name: string, entry: Json): Json {
 
 /**
  * Refuses unknown functions anywhere in a template, even in branches and nested templates that evaluation may
- * skip.
+ * skip. `isAnyList` admits the `list…` functions of other providers.
  */
-function checkFunctions(value: Json, own: ReadonlyMap<string, Json>): void {
+function checkFunctions(value: Json, own: ReadonlyMap<string, Json>, isAnyList: boolean): void {
   if (typeof value === 'string') {
     const isKnown = (name: string) =>
-      FUNCTIONS.has(name) || own.has(name) || pureFunction(name) !== undefined;
+      FUNCTIONS.has(name) ||
+      own.has(name) ||
+      pureFunction(name) !== undefined ||
+      (isAnyList && name.startsWith('list'));
     const unknown = functionsCalledBy(parseString(value)).find((name) => !isKnown(name.toLowerCase()));
     if (unknown !== undefined) throw invalid(`The template function '${unknown}' is not supported.`);
   } else if (Array.isArray(value)) {
-    for (const element of value) checkFunctions(element, own);
+    for (const element of value) checkFunctions(element, own, isAnyList);
   } else if (isJsonObject(value)) {
     const inner = value.resources && value.functions ? ownFunctionsOf(value) : own;
     for (const [name, member] of Object.entries(value)) {
-      if (!PROSE.includes(name)) checkFunctions([name, member], inner);
+      if (!PROSE.includes(name)) checkFunctions([name, member], inner, isAnyList);
     }
   }
 }

@@ -1,42 +1,44 @@
-/** Template deployments to a resource group. Each begins with a dry run, so a refusal changes nothing. */
+/** Template deployments to a resource group or the subscription. Each begins with a dry run. */
 import type { JsonObject } from '../../../base/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
-import { groupId } from '../../protocol/index.ts';
+import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import { found } from '../http/errors.ts';
 import { empty, list, ok } from '../http/exchange.ts';
-import { DEPLOYMENT_TYPE, GROUP, isWithin } from '../http/paths.ts';
+import { DEPLOYMENT_TYPE, GROUP, isWithin, SUBSCRIPTION } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import { readFilter } from '../resources/filter.ts';
 import type { DeploymentRecord } from '../store.ts';
 import { type DeploymentRequest, readDeploymentRequest } from './deployment-request.ts';
 import { showResults } from './deployments.ts';
+import { scopeIdOf } from './scope-functions.ts';
 import { TemplateRun } from './template-run.ts';
 import { SECRECY } from './values.ts';
 import { changeOf } from './what-if.ts';
 import { Work } from './work.ts';
 
-const DEPLOYMENTS = `${GROUP}/providers/${DEPLOYMENT_TYPE}`;
-const DEPLOYMENT = `${DEPLOYMENTS}/{deployment}`;
-
-export const DEPLOYMENT_ROUTES: readonly Route[] = [
-  { method: 'GET', path: DEPLOYMENTS, run: listDeployments },
-  { method: 'GET', path: DEPLOYMENT, run: (call) => ok(show(call)) },
-  { method: 'HEAD', path: DEPLOYMENT, run: (call) => recordOf(call) && empty() },
-  { method: 'PUT', path: DEPLOYMENT, run: deploy },
-  {
-    method: 'DELETE',
-    path: DEPLOYMENT,
-    run: ({ provider, id }) => provider.deployments.delete(id).then(() => empty()),
-  },
-  { method: 'POST', path: `${DEPLOYMENT}/validate`, run: validate },
-  { method: 'POST', path: `${DEPLOYMENT}/whatIf`, run: whatIf },
-  { method: 'GET', path: `${DEPLOYMENT}/operations`, run: listOperations },
-  // The clients use this older path.
-  { method: 'GET', path: `${GROUP}/deployments/{deployment}/operations`, run: listOperations },
-];
+export const DEPLOYMENT_ROUTES: readonly Route[] = [SUBSCRIPTION, GROUP].flatMap((scope): Route[] => {
+  const deployments = `${scope}/providers/${DEPLOYMENT_TYPE}`;
+  const path = `${deployments}/{deployment}`;
+  return [
+    { method: 'GET', path: deployments, run: listDeployments },
+    { method: 'GET', path, run: (call) => ok(show(call)) },
+    { method: 'HEAD', path, run: (call) => recordOf(call) && empty() },
+    { method: 'PUT', path, run: deploy },
+    {
+      method: 'DELETE',
+      path,
+      run: ({ provider, id }) => provider.deployments.delete(id).then(() => empty()),
+    },
+    { method: 'POST', path: `${path}/validate`, run: validate },
+    { method: 'POST', path: `${path}/whatIf`, run: whatIf },
+    { method: 'GET', path: `${path}/operations`, run: listOperations },
+    // The clients use this older path.
+    { method: 'GET', path: `${scope}/deployments/{deployment}/operations`, run: listOperations },
+  ];
+});
 
 function recordOf({ provider, param }: Call): DeploymentRecord {
-  const id = `${groupId(param('group'))}/providers/${DEPLOYMENT_TYPE}/${param('deployment')}`;
+  const id = `${scopeIdOf(SUBSCRIPTION_ID, param('group'))}/providers/${DEPLOYMENT_TYPE}/${param('deployment')}`;
   return found(
     provider.deployments.find(id),
     `The deployment '${param('deployment')}'`,

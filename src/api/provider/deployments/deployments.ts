@@ -6,7 +6,8 @@ import type { ProviderOptions } from '../hosted-account.ts';
 import { ProviderError } from '../http/errors.ts';
 import { DEPLOYMENT_TYPE, isWithin, sameName, typeOfId } from '../http/paths.ts';
 import type { DeploymentRecord, ProviderStore } from '../store.ts';
-import { type Result, SECRECY } from './values.ts';
+import type { DeploymentRequest } from './deployment-request.ts';
+import { measure, type Result, SECRECY } from './values.ts';
 
 /**
  * The history's size limit. Every change of the provider's state rewrites the history, so the oldest
@@ -16,7 +17,7 @@ const HISTORY_CHARACTERS_MAX = 2 << 20;
 
 /** What the history reads of a `TemplateRun`. */
 interface Run {
-  readonly request: { readonly id: string; readonly tags: DeploymentRecord['tags'] };
+  readonly request: Pick<DeploymentRequest, 'id' | 'location' | 'tags'>;
   readonly pass: { readonly correlationId: string; readonly diagnostics: readonly JsonObject[] };
   readonly parameters: ReadonlyMap<string, Result>;
   readonly outputs: ReadonlyMap<string, Result>;
@@ -44,7 +45,7 @@ export class Deployments {
     return this.#store.state.deployments.find((one) => sameName(one.id, id));
   }
 
-  show({ id, tags, properties }: DeploymentRecord, caller: Caller): JsonObject {
+  show({ id, location, tags, properties }: DeploymentRecord, caller: Caller): JsonObject {
     const key = id.toLowerCase();
     const isInterrupted = properties.provisioningState === 'Running' && !this.#running.has(key);
     const outputs = caller.rights.includes('administer') ? this.#outputsWithKeys.get(key) : undefined;
@@ -52,6 +53,7 @@ export class Deployments {
       id,
       name: id.replace(/^.*\//, ''),
       type: DEPLOYMENT_TYPE,
+      ...(location && { location }),
       tags,
       properties: {
         ...properties,
@@ -129,7 +131,8 @@ export class Deployments {
       targetResource: { id, resourceType: typeOfId(id), resourceName: id.replace(/^.*\//, '') },
       ...(error && { statusMessage: { status: 'Failed', error } }),
     }));
-    return { id: request.id, tags: request.tags, properties, operations };
+    const { id, location, tags } = request;
+    return { id, ...(location && { location }), tags, properties, operations };
   }
 
   async #save(record: DeploymentRecord): Promise<void> {
@@ -148,14 +151,16 @@ export class Deployments {
 }
 
 /**
- * Parameters or outputs as the API shows them. It omits secure values, and those whose secrecy exceeds
- * `secrecyMax`.
+ * Parameters or outputs as the API shows them. It omits secure values, unknown ones, and those whose secrecy
+ * exceeds `secrecyMax`.
  */
 export function showResults(results: ReadonlyMap<string, Result>, secrecyMax: number): JsonObject {
   return Object.fromEntries(
     [...results].map(([name, { type, value, secrecy }]) => [
       name,
-      secrecy > secrecyMax || type.startsWith('Secure') ? { type } : { type, value },
+      secrecy > secrecyMax || type.startsWith('Secure') || measure(value).isUnknown
+        ? { type }
+        : { type, value },
     ]),
   );
 }

@@ -55,6 +55,8 @@ export const EVALUATOR_FUNCTIONS = [
   ...['if', 'and', 'or', 'parameters', 'variables', 'copyindex', 'lambda', 'lambdavariables'],
   ...WITH_LAMBDAS,
 ];
+/** These read no member of an argument that they do not return, so an unknown one does not matter to them. */
+const SHALLOW = ['tryget', 'coalesce', 'length', 'empty', 'createobject', 'createarray'];
 const COPIES_MAX = 800;
 
 export class Evaluator {
@@ -183,7 +185,8 @@ export class Evaluator {
     work.raise(secrecy);
     await work.step(characters);
     const pure = pureFunction(name);
-    if (pure !== undefined) return isUnknown ? UNKNOWN : within(`${call.name}()`, () => pure(args));
+    const isHidden = SHALLOW.includes(name) ? args.includes(UNKNOWN) : isUnknown;
+    if (pure !== undefined) return isHidden ? UNKNOWN : within(`${call.name}()`, () => pure(args));
     if (name.includes('.')) return this.#callOwn(name, args);
     if (!EVALUATOR_FUNCTIONS.includes(name)) return host(name, args);
     return isUnknown ? UNKNOWN : this.#lookUp(name, args, frame);

@@ -11,6 +11,7 @@ import {
   demandSize,
   invalid,
   memberOf,
+  UNKNOWN,
 } from './values.ts';
 
 type Pure = (args: readonly Json[]) => Json;
@@ -121,7 +122,8 @@ const COLLECTIONS: Record<string, Pure> = {
     if (asInt(count) < 0 || asInt(count) > RANGE_MAX) throw invalid(`The count must be 0 to ${RANGE_MAX}.`);
     return Array.from({ length: asInt(count) }, (_, at) => asInt(start) + at);
   },
-  tryGet: ([value = null, ...keys]) => keys.reduce((parent, key) => elementOf(parent, key) ?? null, value),
+  tryGet: ([value = null, ...keys]) =>
+    keys.reduce((parent, key) => (parent === UNKNOWN ? parent : (elementOf(parent, key) ?? null)), value),
   coalesce: (args) => args.find((value) => value !== null) ?? null,
 };
 
@@ -129,6 +131,9 @@ const LOGIC_AND_NUMBERS: Record<string, Pure> = {
   true: () => true,
   false: () => false,
   null: () => null,
+  fail([message]) {
+    throw invalid(asString(message));
+  },
   not: ([value]) => !asBool(value),
   bool([value]) {
     if (typeof value === 'number') return value !== 0;

@@ -1,12 +1,18 @@
 /** The template functions that depend on where a deployment runs, and those that build resource ids. */
 import type { Json, JsonObject } from '../../../base/index.ts';
-import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import { GROUP_TYPE, sameName } from '../http/paths.ts';
 import type { Call } from '../http/route.ts';
 import { asString, invalid } from './values.ts';
 
 export interface Scope {
   readonly call: Call;
+  /** Empty in a deployment to the subscription. */
   readonly group: string;
+  /** Only a deployment to the subscription has one. */
+  readonly location: string | undefined;
+  /** Reads a resource group, which a dry run may only have planned. */
+  readonly readGroup: (name: string) => Promise<Json>;
   /** The deployment's name. */
   readonly name: string;
   readonly template: JsonObject;
@@ -18,14 +24,22 @@ const ID_LENGTH_MAX = 2048;
 /** By lower-case name. */
 export const SCOPE_FUNCTIONS = new Map<string, (scope: Scope, args: readonly Json[]) => Json | Promise<Json>>(
   [
-    ['resourcegroup', ({ call, group }) => call.provider.send(call, { method: 'GET', id: groupId(group) })],
+    [
+      'resourcegroup',
+      ({ group, readGroup }) => {
+        if (group === '') throw invalid('A deployment to the subscription has no resourceGroup().');
+        return readGroup(group);
+      },
+    ],
     ['subscription', ({ call }) => call.provider.send(call, { method: 'GET', id: SUBSCRIPTION })],
     ['tenant', () => ({ id: '/tenants/adfs', tenantId: 'adfs' })],
+    ['deployer', ({ call }) => ({ objectId: call.caller.name, tenantId: 'adfs' })],
     ['environment', ({ call }) => ({ name: 'Orrery', resourceManager: call.url.href })],
     [
       'deployment',
-      ({ name, template: { contentVersion = null, metadata = {} } }) => ({
+      ({ name, location, template: { contentVersion = null, metadata = {} } }) => ({
         name,
+        ...(location && { location }),
         properties: { mode: 'Incremental', template: { contentVersion, metadata } },
       }),
     ],
@@ -38,10 +52,11 @@ export const SCOPE_FUNCTIONS = new Map<string, (scope: Scope, args: readonly Jso
     [
       'resourceid',
       ({ group }, args) =>
-        idFrom(
-          args,
-          (before) =>
-            `/subscriptions/${before.at(-2) ?? SUBSCRIPTION_ID}/resourceGroups/${before.at(-1) ?? group}`,
+        idFrom(args, (before) =>
+          // At the subscription, a single argument before the type is a subscription.
+          group === '' && before.length < 2
+            ? scopeIdOf(before[0] ?? SUBSCRIPTION_ID, '')
+            : scopeIdOf(before.at(-2) ?? SUBSCRIPTION_ID, before.at(-1) ?? group),
         ),
     ],
     ['subscriptionresourceid', (_, args) => idFrom(args, ([id = SUBSCRIPTION_ID]) => `/subscriptions/${id}`)],
@@ -49,6 +64,11 @@ export const SCOPE_FUNCTIONS = new Map<string, (scope: Scope, args: readonly Jso
     ['extensionresourceid', (_, [scope, ...args]) => idFrom(args, () => asString(scope))],
   ],
 );
+
+/** The id of a resource group, or of the subscription if `group` is empty. */
+export function scopeIdOf(subscription: string, group: string): string {
+  return `/subscriptions/${subscription}${group && `/resourceGroups/${group}`}`;
+}
 
 /** `type` and `name` have a segment for each level, and `type` begins with its namespace. */
 export function resourceIdOf(scope: string, type: string, name: string): string {
@@ -58,6 +78,7 @@ export function resourceIdOf(scope: string, type: string, name: string): string 
   const names = name.split('/');
   if (kinds.length !== names.length || names.includes('') || /\p{Cs}/u.test(scope + type + name))
     throw invalid(`The name '${name}' must have ${kinds.length} segments for the type '${type}'.`);
+  if (sameName(type, GROUP_TYPE)) return `${scope.split('/', 3).join('/')}/resourceGroups/${name}`;
   return `${scope}/providers/${namespace}/${kinds.map((kind, at) => `${kind}/${names[at]}`).join('/')}`;
 }
 

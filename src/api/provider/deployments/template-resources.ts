@@ -3,17 +3,24 @@
  * each iteration of a `copy` loop.
  */
 import type { Json, JsonObject } from '../../../base/index.ts';
-import { groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts';
+import { SUBSCRIPTION_ID } from '../../protocol/index.ts';
 import type { Evaluator, Frame } from './evaluator.ts';
-import { resourceIdOf } from './scope-functions.ts';
+import { resourceIdOf, scopeIdOf } from './scope-functions.ts';
 import { asObject, asString, invalid, memberOf, UNKNOWN } from './values.ts';
 
-export interface Resource {
+interface Place {
   readonly id: string;
   readonly type: string;
   /** The full name, including the names of its parents. */
   readonly name: string;
+  /** Empty for a resource of the subscription. */
   readonly group: string;
+}
+
+/** The place of a resource whose condition is false, and whose name or scope cannot be computed. */
+const NOWHERE: Place = { id: '', type: '', name: '', group: '' };
+
+export interface Resource extends Place {
   /** The lower-case names by which `dependsOn` and `reference` may refer to it. */
   readonly aliases: readonly string[];
   /** Not yet evaluated. */
@@ -46,7 +53,15 @@ export async function expandResources(
     const frames = loop ? await expansion.evaluator.framesOf(asObject(loop), outer, true) : [outer];
     for (const [at, frame] of frames.entries()) {
       await expansion.count(definition);
-      const place = await locate(expansion, definition, frame, parent);
+      const place = await locate(expansion, definition, frame, parent).catch(async (error: unknown) => {
+        // Bicep computes names from parameters that only a true condition promises.
+        const condition = await expansion.evaluator.evaluate(
+          memberOf(definition, 'condition') ?? true,
+          frame,
+        );
+        if (condition !== false) throw error;
+        return NOWHERE;
+      });
       const { id, type, name } = place;
       const ofLoop = loop ? [String(memberOf(loop, 'name')), `${symbol}[${at}]`] : [];
       const names = [symbol, ...ofLoop, id, id.replace(/^.*?\/providers\//, ''), `${type}/${name}`, name];
@@ -75,7 +90,7 @@ async function locate(
   definition: JsonObject,
   frame: Frame,
   parent?: Resource,
-) {
+): Promise<Place> {
   const field = async (key: string, fallback?: string) => {
     const value = memberOf(definition, key) ?? fallback;
     if (value === undefined) throw invalid(`A resource lacks its '${key}'.`);
@@ -87,16 +102,14 @@ async function locate(
     [type, name] = [`${parent.type}/${type}`, `${parent.name}/${name}`];
   if (name.includes(UNKNOWN)) name = type.split('/').slice(1).fill(UNKNOWN).join('/');
   const subscription = await field('subscriptionId', SUBSCRIPTION_ID);
-  if (subscription !== SUBSCRIPTION_ID && subscription !== UNKNOWN)
-    throw invalid(`The only subscription is ${SUBSCRIPTION_ID}.`);
-  const named = await field('resourceGroup', home);
-  const group = named === UNKNOWN ? home : named;
-  const scope = await field('scope', groupId(group));
+  // A subscription without a resource group is the scope itself.
+  const group = await field(
+    'resourceGroup',
+    memberOf(definition, 'subscriptionId') === undefined ? home : '',
+  );
+  const base = scopeIdOf(subscription === UNKNOWN ? SUBSCRIPTION_ID : subscription, group);
+  const scope = await field('scope', base);
   const isRelative = !scope.startsWith('/') && scope !== UNKNOWN;
-  const scopeId = isRelative
-    ? `${groupId(group)}/providers/${scope}`
-    : scope === UNKNOWN
-      ? groupId(group)
-      : scope;
+  const scopeId = isRelative ? `${base}/providers/${scope}` : scope === UNKNOWN ? base : scope;
   return { id: resourceIdOf(scopeId, type, name), type, name, group };
 }

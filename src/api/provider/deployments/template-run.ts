@@ -3,10 +3,10 @@
  * each after its dependencies, and then computes the outputs.
  */
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import { groupId } from '../../protocol/index.ts';
 import { ProviderError } from '../http/errors.ts';
-import { DEPLOYMENT_TYPE, sameName, typeOfId } from '../http/paths.ts';
+import { DEPLOYMENT_TYPE, GROUP_TYPE, sameName, typeOfId } from '../http/paths.ts';
 import type { Call, InnerRequest } from '../http/route.ts';
-import { isKnownType } from '../resources/resource-types.ts';
 import { checkValue, readDeclaration } from './declarations.ts';
 import {
   checkDeploymentName,
@@ -16,6 +16,7 @@ import {
   templateOf,
 } from './deployment-request.ts';
 import { Evaluator, type Frame, TOP } from './evaluator.ts';
+import { demandKnown, demandKnownType, grantsToSkipped, isForeign } from './foreign-resources.ts';
 import { SCOPE_FUNCTIONS } from './scope-functions.ts';
 import { expandResources, loopNamesOf, type Resource } from './template-resources.ts';
 import {
@@ -169,7 +170,8 @@ export class TemplateRun {
     const { work } = this.pass;
     const condition = (await work.track(() => this.#field(resource, 'condition'))).value ?? true;
     if (condition !== UNKNOWN && !asBool(condition)) return { isSkipped: true };
-    if (definition.existing !== true && this.#skipsForeign(resource)) return { isSkipped: true };
+    if (definition.existing !== true && this.#skips(id))
+      return this.#skip(id, `The resource type '${type}' is not supported`);
     if (definition.existing !== true) demandKnownType(id, type);
     await work.track(async () => {
       const names = (await this.#field(resource, 'dependsOn')) ?? [];
@@ -180,12 +182,19 @@ export class TemplateRun {
     if (definition.existing === true) return { isSkipped: false };
     if (condition !== UNKNOWN && !id.includes(UNKNOWN) && this.steps.some((step) => sameName(step.id, id)))
       throw invalid('The template declares it twice.');
+    if (work.isDry && condition !== UNKNOWN && resource.group !== '' && !sameName(type, GROUP_TYPE))
+      await this.#readGroup(resource.group);
     if (sameName(type, DEPLOYMENT_TYPE)) {
+      if (!work.isDry) demandKnown(id, [condition]);
       const nested = await this.#nested(resource);
       await this.#step(id, () => this.#runNested(nested));
       return { isSkipped: false, outputs: nested.outputs };
     }
     const { value: body, secrecy } = await work.track(() => this.#bodyOf(resource));
+    if (!work.isDry) {
+      if (grantsToSkipped(type, body)) return this.#skip(id, 'The principal belongs to a skipped resource');
+      demandKnown(id, [condition, body]);
+    }
     const apiVersion = asString((await work.track(() => this.#field(resource, 'apiVersion'))).value);
     const request = { method: 'PUT', id, body: asObject(body), apiVersion };
     this.pass.requests.push(request);
@@ -199,14 +208,27 @@ export class TemplateRun {
     return { isSkipped: false };
   }
 
-  #skipsForeign({ id, type }: Resource): boolean {
+  #skips(id: string): boolean {
+    return this.pass.call.provider.options.settings?.skipForeignResources === true && isForeign(id);
+  }
+
+  #skip(id: string, reason: string): Outcome {
     const { call, work, diagnostics } = this.pass;
-    const { settings, logger } = call.provider.options;
-    if (!settings?.skipForeignResources || !isForeign(id)) return false;
-    const message = `The resource type '${type}' is not supported, so ${id} is skipped.`;
+    const message = `${reason}, so ${id} is skipped.`;
     diagnostics.push({ level: 'Warning', code: 'ResourceSkipped', message, target: id });
-    if (!work.isDry) logger.warn(`deployment ${this.request.name}: ${JSON.stringify(message)}`);
-    return true;
+    if (!work.isDry)
+      call.provider.options.logger.warn(`deployment ${this.request.name}: ${JSON.stringify(message)}`);
+    return { isSkipped: true };
+  }
+
+  /** Also finds a group that the run has only planned. @throws ProviderError 404 */
+  async #readGroup(name: string): Promise<Json> {
+    const { call, work, requests } = this.pass;
+    const id = groupId(name);
+    if (name === UNKNOWN) return UNKNOWN;
+    const planned = work.isDry ? requests.findLast((request) => sameName(request.id, id)) : undefined;
+    if (planned === undefined) return call.provider.send(call, { method: 'GET', id });
+    return { id, name, type: GROUP_TYPE, tags: {}, properties: {}, ...planned.body };
   }
 
   async #step(id: string, work: () => Promise<unknown>): Promise<void> {
@@ -277,7 +299,8 @@ export class TemplateRun {
     }
   }
 
-  async #nested({ id, name, group, definition, frame }: Resource): Promise<TemplateRun> {
+  async #nested(resource: Resource): Promise<TemplateRun> {
+    const { id, name, group, definition, frame } = resource;
     const { call, work } = this.pass;
     const properties = asObject(definition.properties);
     if (!name.includes(UNKNOWN)) checkDeploymentName(name);
@@ -296,7 +319,18 @@ export class TemplateRun {
       String(scope ?? (this.request.template.languageVersion ? 'inner' : '')),
       'inner',
     );
-    const request = { id, name, group, template: templateOf(properties), given, tags: {} };
+    const location = group === '' ? (await work.track(() => this.#field(resource, 'location'))).value : null;
+    if (group === '' && location === null)
+      throw invalid("A deployment to the subscription needs a 'location'.");
+    const request = {
+      id,
+      name,
+      group,
+      location: group === '' ? asString(location) : undefined,
+      template: templateOf(properties),
+      given,
+      tags: {},
+    };
     return new TemplateRun(this.pass, request, isInner ? undefined : { evaluator: this.#evaluator, frame });
   }
 
@@ -309,9 +343,16 @@ export class TemplateRun {
   async #host(name: string, args: readonly Json[]): Promise<Json> {
     if (measure([...args]).isUnknown) return UNKNOWN;
     const ofScope = SCOPE_FUNCTIONS.get(name);
-    if (ofScope !== undefined) return ofScope({ ...this.request, call: this.pass.call }, args);
-    const { work } = this.pass;
+    const { call, work } = this.pass;
+    if (ofScope !== undefined)
+      return ofScope({ ...this.request, call, readGroup: (group) => this.#readGroup(group) }, args);
     const { id, outputs, isSkipped } = await this.#resolve(asString(args[0]));
+    if (id === '') throw invalid(`The resource '${args[0]}' has a false condition.`);
+    if (this.#skips(id)) return UNKNOWN;
+    demandKnownType(id, typeOfId(id));
+    const action = LIST_ACTIONS.get(name);
+    if (action === undefined && name !== 'reference' && name !== 'listoutputswithsecurevalues')
+      throw invalid(`The template function '${name}' is not supported.`);
     if (isSkipped && !work.isDry && sameName(typeOfId(id), DEPLOYMENT_TYPE))
       throw invalid(`The deployment ${id} has a false condition, and so no outputs.`);
     const isFull = sameName(String(args[2]), 'Full');
@@ -325,7 +366,6 @@ export class TemplateRun {
       if (!work.isDry) work.raise(SECRECY.secure);
       return Object.fromEntries([...outputs].map(([key, { value }]) => [key, value]));
     }
-    const action = LIST_ACTIONS.get(name);
     const apiVersion = args[1] === undefined ? undefined : asString(args[1]);
     const result = await this.#send({
       method: action ? 'POST' : 'GET',
@@ -349,24 +389,6 @@ export class TemplateRun {
       if (!outcome.isSkipped) break;
     }
     if (outcome === undefined) throw invalid(`The template declares no resource '${name}'.`);
-    demandKnownType(outcome.id, typeOfId(outcome.id));
     return outcome;
   }
-}
-
-/** An unknown type of Cosmos DB's own provider is not foreign: the application would miss that resource. */
-function isForeign(id: string): boolean {
-  return !isKnownType(typeOfId(id)) && !/^Microsoft\.DocumentDB\//i.test(typeOfId(id));
-}
-
-function demandKnownType(id: string, type: string): void {
-  if (isKnownType(typeOfId(id)) && !/\p{Cs}/u.test(id)) return;
-  const advice = isForeign(id)
-    ? ' With --skip-foreign-resources, the server skips a resource that nothing reads.'
-    : '';
-  throw new ProviderError(
-    400,
-    'InvalidResourceType',
-    `The resource type '${type}' is not supported.${advice}`,
-  );
 }

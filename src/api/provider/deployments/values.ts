@@ -4,8 +4,8 @@ import { ProviderError } from '../http/errors.ts';
 import { sameName } from '../http/paths.ts';
 
 /**
- * In a dry run, the placeholder for secure parameters and for values that only a deployed resource can
- * supply.
+ * The placeholder for values that only a deployed resource can supply: in a dry run any resource, and
+ * otherwise a foreign one that was skipped. In a dry run it also stands for secure parameters.
  */
 export const UNKNOWN = '(known at deployment)';
 export const VALUE_CHARACTERS_MAX = 1 << 20;

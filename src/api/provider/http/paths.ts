@@ -18,6 +18,7 @@ export function isWithin(id: string, scope: string): boolean {
   return sameName(`${id}/`.slice(0, scope.length + 1), `${scope}/`);
 }
 
+export const GROUP_TYPE = 'Microsoft.Resources/resourceGroups';
 export const DEPLOYMENT_TYPE = 'Microsoft.Resources/deployments';
 
 /** In an id, types and names alternate, and `providers` introduces a namespace. */

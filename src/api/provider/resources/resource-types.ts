@@ -5,7 +5,7 @@ import { MONGO_USER_ROUTES } from '../accounts/mongo-user-routes.ts';
 import { ROLE_ROUTES } from '../accounts/role-routes.ts';
 import { DATABASE_ROUTES } from '../databases/database-routes.ts';
 import { SCRIPT_ROUTES } from '../databases/script-routes.ts';
-import { DEPLOYMENT_TYPE, GROUP, sameName, typeOfId } from '../http/paths.ts';
+import { DEPLOYMENT_TYPE, GROUP, GROUP_TYPE, sameName, typeOfId } from '../http/paths.ts';
 import { INSIGHTS_ALERT_ROUTES } from '../monitoring/insights-alerts.ts';
 import { POLICY_ROUTES } from '../subscription/policy-routes.ts';
 
@@ -28,6 +28,7 @@ export const RESOURCE_TYPES: readonly string[] = [
   ...RESOURCE_PATHS.map(typeOfId),
   LOCK_TYPE,
   DEPLOYMENT_TYPE,
+  GROUP_TYPE,
 ];
 
 export function isKnownType(type: string): boolean {

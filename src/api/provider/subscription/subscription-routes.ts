@@ -9,7 +9,7 @@ import { DEFAULT_GROUP, groupId, SUBSCRIPTION_ID } from '../../protocol/index.ts
 import { badRequest, found, ProviderError } from '../http/errors.ts';
 import { empty, list, ok } from '../http/exchange.ts';
 import { required, tagMap, text } from '../http/fields.ts';
-import { GROUP, isWithin, NAMESPACE, SUBSCRIPTION, sameName } from '../http/paths.ts';
+import { GROUP, GROUP_TYPE, isWithin, NAMESPACE, SUBSCRIPTION, sameName } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import { deleteAlertsOfGroup } from '../monitoring/insights-alerts.ts';
 import type { ProviderState } from '../store.ts';
@@ -49,7 +49,12 @@ export const SUBSCRIPTION_ROUTES: readonly Route[] = [
   },
   { method: 'HEAD', path: GROUP, run: (call) => groupOf(call) && empty() },
   { method: 'GET', path: GROUP, run: (call) => ok(groupResource(groupOf(call))) },
-  { method: 'PUT', path: GROUP, run: (call) => putGroup(call, call.body()) },
+  {
+    method: 'PUT',
+    path: GROUP,
+    check: (call) => readGroup(call, call.body()),
+    run: (call) => putGroup(call, call.body()),
+  },
   { method: 'PATCH', path: GROUP, run: patchGroup },
   { method: 'DELETE', path: GROUP, run: deleteGroup },
 ];
@@ -82,7 +87,7 @@ function groupResource({ name, location, tags }: Group): JsonObject {
   return {
     id: groupId(name),
     name,
-    type: 'Microsoft.Resources/resourceGroups',
+    type: GROUP_TYPE,
     location: foldedRegionName(location),
     tags,
     properties: { provisioningState: 'Succeeded' },
@@ -94,17 +99,21 @@ function patchGroup(call: Call): Promise<HttpResponse> {
   return putGroup(call, { location, tags: tagMap(call.body(), 'tags') ?? tags });
 }
 
-function putGroup(call: Call, body: JsonObject): Promise<HttpResponse> {
+function readGroup(call: Call, body: JsonObject): Group {
   const name = call.param('group');
   if (!/^[\w.()-]{0,89}[\w()-]$/.test(name))
     throw badRequest("A resource group's name has at most 90 letters, digits and characters of _.()-");
-  const group = {
+  return {
     name,
     location: locationNamed(required(text, body, 'location')).name,
     tags: tagMap(body, 'tags') ?? {},
   };
+}
+
+function putGroup(call: Call, body: JsonObject): Promise<HttpResponse> {
+  const group = readGroup(call, body);
   return call.provider.store.update(({ groups }) => {
-    const existing = groups.find((one) => sameName(one.name, name));
+    const existing = groups.find((one) => sameName(one.name, group.name));
     if (existing !== undefined)
       return ok(groupResource(Object.assign(existing, group, { name: existing.name })));
     if (groups.push(group) > GROUPS_MAX) throw badRequest(`At most ${GROUPS_MAX} resource groups can exist.`);
