@@ -240,3 +240,26 @@ test('a refused item is named, and tried again by the next run', async () => {
   expect((await copy(...flags, '--allow-partial')).code).toBe(0);
   expect(await target.items('unique/users')).toEqual(['{"id":"new","pk":"a","mail":"m"}']);
 });
+
+test('a copy goes through a proxy, and waits while the target is still creating a container', async () => {
+  await source.create('/dbs', { id: 'fresh' });
+  await source.create('/dbs/fresh/colls', { id: 'c', partitionKey: PK });
+  await source.load('fresh/c', numbered(3));
+  const proxy = await gatewayTo(target);
+  const creating = { status: 404, headers: { 'x-ms-substatus': '1013' }, text: '{}' };
+  const ofWrite = {
+    status: 207,
+    text: JSON.stringify(Array(3).fill({ statusCode: 404, subStatusCode: 1013 })),
+  };
+  const left = { pkranges: [creating, creating], docs: [creating, ofWrite] };
+  proxy.answers = (path) => left[path.split('/').at(-1)]?.shift();
+  // Only the proxy knows the target by this name. The source is on loopback, and is reached directly.
+  const flags = ['fresh', '--from', source.connection, '--to', connectionTo('http://target.invalid/')];
+  const { code, stderr } = await orrery('copy', flags, {
+    http_proxy: proxy.endpoint,
+    no_proxy: 'other.invalid',
+  });
+  expect(code, stderr).toBe(0);
+  expect(left).toEqual({ pkranges: [], docs: [] });
+  expect(await target.items('fresh/c')).toEqual(await source.items('fresh/c'));
+});

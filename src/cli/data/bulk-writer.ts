@@ -248,7 +248,7 @@ export function problemOf({ statusCode, message }: WriteResult): string {
 }
 
 function isOutage({ statusCode, subStatusCode }: WriteResult): boolean {
-  return isTransient(statusCode) || isWrongRegion(statusCode, subStatusCode);
+  return isTransient(statusCode, subStatusCode) || isWrongRegion(statusCode, subStatusCode);
 }
 
 function resultOf(response: Pick<SqlResponse, 'status' | 'text'>): WriteResult {

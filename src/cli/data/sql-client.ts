@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type ByteResponse, sendRequest } from '../../runtime/index.ts';
 import { connectionAdvice } from '../connection-advice.ts';
 import { CommandError, messageOf } from '../terminal.ts';
+import { proxyAgentFor } from './proxy-agent.ts';
 
 export interface SqlRequest {
   readonly method: 'GET' | 'POST' | 'PUT' | 'DELETE';
@@ -56,6 +57,8 @@ const ATTEMPTS_MAX = 6;
 /** The socket's idle timeout. The service itself ends a request after a minute. */
 const SILENCE_MAX_MS = 90_000;
 const TRANSIENT = [408, 410, 449, 500, 502, 503, 504];
+/** Substatuses of 404: the replica lags, or Azure is still creating the container. */
+const NOT_YET = ['1002', '1013'];
 /** Substatuses of 403: the region takes no writes, or has left the account. */
 const WRONG_REGION = ['3', '1008'];
 
@@ -64,8 +67,8 @@ export function isWrongRegion(status: number, substatus: unknown): boolean {
   return status === 403 && WRONG_REGION.includes(String(substatus));
 }
 
-export function isTransient(status: number): boolean {
-  return TRANSIENT.includes(status);
+export function isTransient(status: number, substatus: unknown): boolean {
+  return TRANSIENT.includes(status) || (status === 404 && NOT_YET.includes(String(substatus)));
 }
 
 /** Waits as long as the server asked, or else with exponential backoff. */
@@ -145,7 +148,7 @@ export class SqlClient {
         isRedated = true;
         continue;
       } else if (
-        !isTransient(response.status) ||
+        !isTransient(response.status, response.headers['x-ms-substatus']) ||
         (response.status === 410 && request.headers?.[RANGE_HEADER])
       ) {
         // A 410 for a named range is not retried here: only the caller can replace a range that is gone.
@@ -191,7 +194,8 @@ export class SqlClient {
       .split('/')
       .filter((_, at) => at % 2 === 1)
       .join('/');
-    const isMissing = response.status === 404 && name !== '';
+    const isMissing =
+      response.status === 404 && name !== '' && !isTransient(404, response.headers['x-ms-substatus']);
     throw new Refusal(
       response.status,
       isMissing
@@ -239,7 +243,8 @@ export class SqlClient {
     const signed = { ...COMMON_HEADERS, ...headers, ...this.#sign(method, segments) };
     try {
       const silenceMs = this.#patience && SILENCE_MAX_MS;
-      const response = await sendRequest(url, { method, headers: signed, body, silenceMs });
+      const agent = proxyAgentFor(new URL(url));
+      const response = await sendRequest(url, { method, headers: signed, body, silenceMs, agent });
       this.#hasAnswered = true;
       this.#serverDate = response.headers.date ?? this.#serverDate;
       return new Response(response);

@@ -83,14 +83,20 @@ export class Account {
   }
 }
 
-/** A proxy that records each exchange. A request for whose body `holds` is true gets no response. */
+/**
+ * A proxy that records each exchange. A request for whose body `holds` is true gets no response, and one for
+ * whose path `answers` gives a status, headers and a text gets those.
+ */
 export async function gatewayTo(account: Account) {
-  const gateway = { endpoint: '', exchanges: [], holds: (_) => false };
+  const gateway = { endpoint: '', exchanges: [], holds: (_) => false, answers: (_) => undefined };
   const { port } = new URL(account.ready.endpoint);
   const server = createServer(async (incoming, outgoing) => {
-    const { method, url: path, headers } = incoming;
+    const { method, url, headers } = incoming;
+    const path = url.replace(/^http:\/\/[^/]*/, '');
     const body = await buffer(incoming).catch(() => undefined);
     if (body === undefined || gateway.holds(String(body))) return;
+    const own = gateway.answers(path);
+    if (own !== undefined) return void outgoing.writeHead(own.status, own.headers).end(own.text);
     const [answer] = await once(
       request({ host: '127.0.0.1', port, method, path, headers }).end(body),
       'response',
