@@ -27,7 +27,7 @@ function extrasOf(options: EmulatorOptions, terminal: Terminal, warning: string 
     ...(initPath !== undefined && {
       async seed(endpoint, key, logger) {
         const { applyInitScripts } = await import('./data/init-scripts.ts');
-        await applyInitScripts({ endpoint, key }, initPath, logger.warn);
+        await applyInitScripts({ endpoint, key }, { folder: initPath, data: start.data }, logger.warn);
       },
     }),
     async open(server, logger) {

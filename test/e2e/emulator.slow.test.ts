@@ -104,6 +104,23 @@ test('probes, console, key file, PKCS #12 certificate and init scripts', async (
   expect((await client.ask('GET', '/dbs/d/colls/c/docs/a', { headers, key })).status).toBe(200);
 });
 
+test('init scripts run once on kept data', async () => {
+  mkdirSync(`${root}/once`);
+  writeFileSync(`${root}/once/1.csh`, 'for $name in ["a", "b"] { mkdb $name }');
+  const flags = ['--protocol', 'http', '--init-path', `${root}/once`];
+  for (const status of [204, 404]) {
+    const { server, until, PORT } = await launch(flags, {
+      ENABLE_INIT_DATA: 'true',
+      ORRERY_DATA: `${root}/kept`,
+    });
+    await until('Started');
+    const client = new SqlClient(`http://127.0.0.1:${PORT}/`);
+    expect((await client.ask('DELETE', '/dbs/b')).status).toBe(status);
+    client.close();
+    await server.stop('SIGTERM');
+  }
+});
+
 test('a wrong CERT_SECRET fails the start before any awaited line', async () => {
   const { server } = await launch(['--cert-path', ARCHIVE], { CERT_SECRET: 'wrong' });
   expect(await server.exited).toMatchObject({ code: 1 });

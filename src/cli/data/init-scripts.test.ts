@@ -21,7 +21,36 @@ test('scripts share one session, and their text stays text', () => {
   expect(notes).toEqual(['1.csh, line 5: query is skipped, because it only prints']);
 });
 
+test('loops, variables and commands of its own', () => {
+  const { databases, notes } = read(
+    `$db = 'shop'
+     def stock [name count] {
+       # It's a comment with a }
+       mkcon $name /id --db=$db
+       for $size in ['S', "L"] {
+         echo $"{\\"id\\":\\"$name-$size\\",\\"n\\":$count}" | mkitem --db $db --con $name
+         echo done
+       }
+     }
+     mkdb $db`,
+    `for $kind in [{name: 'hats', n: 2}] { stock $kind.name $kind.n; cd $"$db/hats" }
+     mkitem { id: 'last', of: $kind.name, text: "$kind: {" }`,
+  );
+  const items = [
+    { id: 'hats-S', n: 2 },
+    { id: 'hats-L', n: 2 },
+    { id: 'last', of: 'hats', text: '$kind: {' },
+  ];
+  expect(databases).toEqual([{ id: 'shop', containers: [{ id: 'hats', partitionKey: '/id', items }] }]);
+  expect(notes).toEqual(['0.csh, line 7: echo is skipped, because it only prints']);
+});
+
 test.each([
+  ['for $x in [1] { mkdb $y }', 'has no value'],
+  ['for $x in [1] { mkdb e', 'needs braces'],
+  ['for $x in (ls) { mkdb e }', 'needs an array'],
+  ['def again { again }; again', 'nested over'],
+  ['while true { mkdb e }', 'runs only'],
   ['rm x', 'runs only'],
   ['mkcon c /a /unique --db=d', 'runs only'],
   ['mkcon c /a --ru=400', 'option --ru'],
