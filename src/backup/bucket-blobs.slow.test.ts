@@ -29,6 +29,15 @@ async function pass(blobs: BucketBlobs, text: string) {
 const contentOf = async (blobs: BucketBlobs) =>
   String(await blobs.read('log', 0, Number(await blobs.read('catalog', 0, 20))));
 
+test('a folder that a console has created is empty', async () => {
+  const { mock, write } = await open();
+  const object = { bytes: Buffer.alloc(0), modifiedMs: 0 };
+  mock.objects.set('p/', object).set('p/other', object);
+  await expect(write()).rejects.toThrow('is not empty');
+  mock.objects.delete('p/other');
+  await write();
+});
+
 test('a day of passes leaves few pieces, and copies each byte a few times', () => {
   const pieces = [];
   let uploadedBytes = 0;

@@ -17,7 +17,7 @@ const refusal = (status: number, code: string, more = '') => ({
 });
 
 /** `refuse`, `throttle`: 503, 429. `drop`: an effect, but no response. `cut`: half of the response. */
-type Mishap = 'refuse' | 'throttle' | 'drop' | 'cut' | undefined;
+type Mishap = 'refuse' | 'time out' | 'idle' | 'throttle' | 'drop' | 'cut' | undefined;
 
 /** One bucket of S3 on loopback, until the test ends. It verifies signatures with code of its own. */
 export class S3Mock {
@@ -41,8 +41,9 @@ export class S3Mock {
       const key = decodeURIComponent(url.pathname.split('/').slice(2).join('/'));
       mock.requests.push(`${request.method} ${key}`);
       const mishap = mock.mishap(request.method, key);
-      const status = { refuse: 503, throttle: 429 }[mishap];
-      const answer = status ? refusal(status, 'SlowDown') : mock.#answer(request, url, key, body);
+      const status = { refuse: 503, throttle: 429, 'time out': 408, idle: 400 }[mishap];
+      const code = mishap === 'idle' ? 'RequestTimeout' : 'SlowDown';
+      const answer = status ? refusal(status, code) : mock.#answer(request, url, key, body);
       const bytes = Buffer.from(answer.body ?? '');
       if (mishap === 'drop') return void response.destroy();
       response.writeHead(answer.status, { ...answer.headers, 'content-length': bytes.length });

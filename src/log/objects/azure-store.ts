@@ -6,6 +6,7 @@ import {
   type ClientOptions,
   codeOf,
   conditionHeader,
+  isFolderMarker,
   pathOf,
   rangeHeader,
   rootOf,
@@ -101,10 +102,11 @@ export class AzureStore implements ObjectStore {
       const page = rootOf<Listing>(response, 'EnumerationResults');
       if (response.status !== 200 || page === undefined) throw this.#client.refusal('a listing', response);
       for (const { Name = '', Properties } of page.Blobs?.Blob ?? [])
-        yield {
-          key: Name.slice(this.#root.length),
-          modifiedMs: Date.parse(Properties?.['Last-Modified'] ?? ''),
-        };
+        if (!isFolderMarker(Name))
+          yield {
+            key: Name.slice(this.#root.length),
+            modifiedMs: Date.parse(Properties?.['Last-Modified'] ?? ''),
+          };
       marker = page.NextMarker ?? '';
     } while (marker !== '');
   }

@@ -38,7 +38,7 @@ export interface ObjectStore {
   replace(key: string, bytes: Uint8Array, etag: string | undefined): Promise<string | undefined>;
   /** The object, or those of its bytes that lie in a range. Undefined if it is missing. */
   get(key: string, range?: ByteRange): Promise<StoredObject | undefined>;
-  /** The objects whose keys begin with `prefix`. */
+  /** The objects whose keys begin with `prefix`, without the markers of folders. */
   list(prefix: string): AsyncIterable<ListedObject>;
   /** No error for a missing object. */
   remove(key: string): Promise<void>;

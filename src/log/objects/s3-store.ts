@@ -21,6 +21,7 @@ import {
   type ClientOptions,
   codeOf,
   conditionHeader,
+  isFolderMarker,
   pathOf,
   rangeHeader,
   rootOf,
@@ -69,6 +70,7 @@ export class S3Store implements ObjectStore {
     // 409 means that two conditional writes collided. A file may yet get new credentials.
     const isPassing = (response: ByteResponse) =>
       response.status === 409 ||
+      (response.status === 400 && codeOf(response) === 'RequestTimeout') ||
       (response.status === 400 && 'profile' in location && codeOf(response) === 'ExpiredToken');
     const sign = (request: ByteRequest) => this.#sign(request);
     this.#client = new StoreClient(
@@ -116,7 +118,8 @@ export class S3Store implements ObjectStore {
       const page = rootOf<Listing>(response, 'ListBucketResult');
       if (response.status !== 200 || page === undefined) throw this.#client.refusal('a listing', response);
       for (const { Key = '', LastModified = '' } of page.Contents ?? [])
-        yield { key: Key.slice(this.#root.length), modifiedMs: Date.parse(LastModified) };
+        if (!isFolderMarker(Key))
+          yield { key: Key.slice(this.#root.length), modifiedMs: Date.parse(LastModified) };
       token = page.IsTruncated === 'true' ? page.NextContinuationToken : undefined;
     } while (token !== undefined);
   }

@@ -34,6 +34,15 @@ test('a patient client outwaits minutes of refusals, and then gives up', async (
   expect(clock.ms).toBeGreaterThan(500_000);
 });
 
+test('a request that the store has timed out is sent again', async () => {
+  const mock = await S3Mock.start();
+  const { store } = await open(mock);
+  const mishaps = ['time out', 'idle'];
+  mock.mishap = () => mishaps.shift();
+  await store.put('a', Buffer.from('x'));
+  expect(mock.requests).toHaveLength(3);
+});
+
 test('writes succeed where a key takes one a second', async () => {
   const mock = await S3Mock.start();
   const { store, clock } = await open(mock);

@@ -119,7 +119,7 @@ export class StoreClient {
   }
 
   #isPassing(response: ByteResponse): boolean {
-    return [429, 500, 502, 503, 504].includes(response.status) || this.#dialect.isPassing(response);
+    return [408, 429, 500, 502, 503, 504].includes(response.status) || this.#dialect.isPassing(response);
   }
 
   /** In slices, so that a large body delays no heartbeat. */
@@ -186,6 +186,11 @@ export function rangeHeader(range: ByteRange | undefined): Record<string, string
 
 export function conditionHeader(etag: string | undefined): Record<string, string> {
   return etag === undefined ? { 'if-none-match': '*' } : { 'if-match': etag };
+}
+
+/** Whether a listed key is the empty object by which a console shows a folder. */
+export function isFolderMarker(key: string): boolean {
+  return key.endsWith('/');
 }
 
 export function pathOf({ bucket, key }: { bucket: string; key: string }): string {
