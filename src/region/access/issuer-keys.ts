@@ -15,7 +15,6 @@ export class IssuerKeys {
   readonly #issuer: string;
   #keySet: Promise<KeySet> | undefined;
   #refreshAtMs: number;
-  #refreshing: Promise<void> | undefined;
 
   constructor(runtime: Pick<Runtime, 'monotonicMs'>, issuer: string) {
     this.#runtime = runtime;
@@ -33,10 +32,9 @@ export class IssuerKeys {
     const nowMs = this.#runtime.monotonicMs();
     if (nowMs >= this.#refreshAtMs) {
       this.#refreshAtMs = nowMs + REFRESH_MS;
-      // A failed refresh leaves the cached keys in place.
-      this.#refreshing = keySet.reload().catch(() => undefined);
+      // Only a token with an unknown key waits for the refresh. A failed one leaves the cached keys in place.
+      keySet.reload().catch(() => undefined);
     }
-    await this.#refreshing;
     return keySet(header, token).catch((cause: unknown) => {
       if (TOKEN_FAULTS.some((kind) => cause instanceof kind)) throw cause;
       const message = `The signing keys of ${this.#issuer} could not be fetched.`;

@@ -9,11 +9,11 @@ const signer = await generateKeyPair('ES256');
 async function startIssuer(suffix = '') {
   vi.useFakeTimers({ toFake: ['Date'] });
   onTestFinished(() => vi.useRealTimers());
-  const state = { status: 200, keys: [await exportJWK(signer.publicKey)] };
+  const state = { status: 200, delay: Promise.resolve(), keys: [await exportJWK(signer.publicKey)] };
   const json = (status, body) => ({ status, headers: [], body: JSON.stringify(body) });
   const handler = ({ target }) =>
     target === '/keys'
-      ? json(state.status, { keys: state.keys })
+      ? state.delay.then(() => json(state.status, { keys: state.keys }))
       : json(200, { issuer: url + suffix, jwks_uri: `${url}/keys` });
   const listener = await listenHttp({ host: '127.0.0.1', port: 0, bodyBytesMax: 1024, handler });
   onTestFinished(listener.close);
@@ -49,8 +49,22 @@ test('cached keys serve through an outage, until the issuer withdraws them', asy
   passMinutes(60);
   expect([await verify(), await verify()]).toEqual(['ada', 'ada']);
   Object.assign(state, { status: 200, keys: [] });
+  await vi.waitFor(async () => {
+    passMinutes(11);
+    expect(await verify()).toMatch(/^Unauthorized/);
+  });
+});
+
+test('a cached key does not wait for an issuer that hangs', async () => {
+  const { state, verify } = await startIssuer();
+  await verify();
+  const hang = Promise.withResolvers();
+  Object.assign(state, { delay: hang.promise, keys: [] });
   passMinutes(11);
-  expect(await verify()).toMatch(/^Unauthorized/);
+  expect(await verify()).toBe('ada');
+  // The answer counts, so the refresh had not timed out.
+  hang.resolve();
+  await vi.waitFor(async () => expect(await verify()).toMatch(/^Unauthorized/));
 });
 
 test('an issuer that reports a different name is refused with both names', async () => {
