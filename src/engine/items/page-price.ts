@@ -24,7 +24,8 @@ export async function pricePage(
   page: QueryPage,
 ): Promise<PricedPage> {
   handle.indexUse?.searched(searchedNames(compiled));
-  const { charge: units, scan, loaded } = await priceOf(compiled, options, page);
+  const { paths } = handle.record.definition.partitionKey;
+  const { charge: units, scan, loaded } = await priceOf(compiled, options, page, paths);
   const charge = roundCharge(isListing ? Math.max(LOOKUP_CHARGE, units - PAGE_CHARGE) : units);
   const isInVain = handle.indexUse !== undefined && (await isUnselective(compiled, options, page, loaded));
   return { charge, scan, isUnselective: isInVain };

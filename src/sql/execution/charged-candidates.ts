@@ -31,6 +31,7 @@ const INTERSECTED_MAX = { once: 100_000, repeatedly: 2048 };
 /** The items between the ends of a page are counted up to here, and extrapolated beyond. */
 const PASSED_MAX = 4096;
 const CHUNK = 512;
+const SAMPLE_SIZE = 4;
 
 interface Asked {
   readonly compiled: CompiledQuery;
@@ -60,17 +61,37 @@ export async function chargedCandidates(asked: Asked): Promise<number> {
   return count === 0 ? 0 : count * (await shareOf(asked));
 }
 
+/** The first few candidates. Where there are too many to gather, the first items stand in for them. */
+export async function sampleCandidates({ options, access, page }: Asked): Promise<SourceItem[]> {
+  const sizeMax = INTERSECTED_MAX[page === undefined ? 'once' : 'repeatedly'];
+  const narrow: Access[] = [];
+  for (const term of termsOf(access)) if ((await entriesOf(options, term)) <= sizeMax) narrow.push(term);
+  let numbers = narrow.length > 0 ? await gather(options, intersection(narrow), options.epkRange) : undefined;
+  if (numbers === undefined) {
+    const cursor = numbersAfter(options, -1);
+    numbers = Float64Array.from(await cursor.next(SAMPLE_SIZE).finally(() => cursor.close()));
+  }
+  const items = await options.source.load([...numbers.subarray(0, SAMPLE_SIZE)]);
+  return items.filter((item) => item !== undefined);
+}
+
 /** Whether the access tests each value of some index, as `CONTAINS` does. */
 export function testsValues(access: Access): boolean {
   if ('terms' in access) return access.terms.some(testsValues);
   return access.kind === 'filter' && access.spellings === undefined;
 }
 
-/** The index entries that such an access tests: at most one for each item that another term allows. */
+/**
+ * The index entries that such an access tests: at most one for each item that another term allows. Azure
+ * tests them all for the first page, unless it reads them in the query's order.
+ */
 export async function testedValues(asked: Asked): Promise<number> {
+  const { compiled, options, access } = asked;
+  const isInOrder = compiled.order.length > 0;
+  if (!isInOrder && options.continuation !== undefined) return 0;
   let count = UNLIMITED;
-  for (const term of termsOf(asked.access)) count = Math.min(count, await entriesOf(asked.options, term));
-  return (await countInScope(asked.options, count)) * (await shareOf(asked));
+  for (const term of termsOf(access)) count = Math.min(count, await entriesOf(options, term));
+  return (await countInScope(options, count)) * (isInOrder ? await shareOf(asked) : 1);
 }
 
 function termsOf(access: Access): readonly Access[] {
@@ -93,14 +114,22 @@ async function entriesOf(options: ExecuteOptions, access: Access): Promise<numbe
 }
 
 async function countGathered(
-  { source, pause }: ExecuteOptions,
+  options: ExecuteOptions,
   access: Access,
   epkRange: ExecuteOptions['epkRange'],
 ): Promise<number> {
+  return (await gather(options, access, epkRange))?.length ?? UNLIMITED;
+}
+
+async function gather(
+  { source, pause }: ExecuteOptions,
+  access: Access,
+  epkRange: ExecuteOptions['epkRange'],
+): Promise<Float64Array | undefined> {
   const meter = new PostingMeter(pause && { turn: pause });
   const limit = WIDER_MAX * INTERSECTED_MAX.once;
   const scope = { source, access, epkRange, after: -1, meter, postingsPerLoad: limit };
-  return (await gatherCandidates(scope, limit))?.numbers.length ?? UNLIMITED;
+  return (await gatherCandidates(scope, limit))?.numbers;
 }
 
 /** The items in the request's key range, or `limit` if there are more. */
@@ -130,7 +159,7 @@ async function shareOf(asked: Asked): Promise<number> {
   return (await countPassed(options, page)) / Math.max(1, await countInScope(options, UNLIMITED));
 }
 
-function reachesEnd({ continuation, matches }: QueryPage): boolean {
+export function reachesEnd({ continuation, matches }: QueryPage): boolean {
   return continuation === undefined && !matches?.isLimited;
 }
 

@@ -5,24 +5,38 @@
  * the indexes and the data instead: a page pays for its matches if Azure's indexes prove the filter, and
  * otherwise for its candidates (charged-candidates.ts).
  */
-import { type Access, UNKNOWN } from '../../scan/index.ts';
+import { splitPath } from '../../resource/index.ts';
+import { type Access, indexedPath, UNKNOWN } from '../../scan/index.ts';
 import { type CompiledQuery, frameFor } from '../binder/compiled-query.ts';
 import { azureCondition, comparisonsIn, isNarrowed } from '../planner/azure-access.ts';
 import { withComposites } from '../planner/composite-access.ts';
 import type { Condition } from '../planner/condition.ts';
 import { bindInTurns } from '../planner/plan.ts';
-import { chargedCandidates, countInScope, testedValues, testsValues } from './charged-candidates.ts';
+import {
+  chargedCandidates,
+  countInScope,
+  reachesEnd,
+  sampleCandidates,
+  testedValues,
+  testsValues,
+} from './charged-candidates.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
+import { type JoinedArray, joinedArrays, visitsPerItem } from './joined-rows.ts';
 
 export const PAGE_CHARGE = 2.25;
 const CHARGE = {
   filter: 0.55,
   furtherComparison: 0.12,
-  item: 0.014,
-  loadedKb: 0.008,
-  returnedKb: 0.01,
+  item: 0.025,
+  loadedKb: 0.005,
+  returnedKb: 0.027,
+  /** Azure walks the index of the order, and tests each entry against the other indexes. */
+  matchInOtherOrder: 0.2,
+  joinedElement: 0.0016,
   posting: 0.0005,
 };
+/** For one item. The product of a few long arrays has no useful bound of its own. */
+const ELEMENTS_MAX = 1_000_000;
 /** A page loads items in chunks, so it may load this many in vain without scanning. */
 const SURPLUS_MAX = 100;
 
@@ -45,6 +59,9 @@ interface Reads {
 interface Filter {
   readonly comparisons: number;
   readonly inAzure: Condition | undefined;
+  readonly arrays: readonly JoinedArray[];
+  /** The ids of the paths that the query sorts by. */
+  readonly sortedBy: readonly Buffer[];
 }
 
 const filters = new WeakMap<CompiledQuery, Filter>();
@@ -56,19 +73,22 @@ function filterOf(compiled: CompiledQuery): Filter {
     filter = {
       comparisons: condition ? comparisonsIn(condition) : 0,
       inAzure: condition && azureCondition(condition),
+      arrays: joinedArrays(compiled),
+      sortedBy: compiled.order.flatMap(({ path }) => (path === undefined ? [] : [indexedPath(path).id])),
     };
     filters.set(compiled, filter);
   }
   return filter;
 }
 
-/** The source must still be open. */
+/** The source must still be open. `keyPaths` are those of the partition key. */
 export async function priceOf(
   compiled: CompiledQuery,
   options: ExecuteOptions,
   page: QueryPage,
+  keyPaths: readonly string[],
 ): Promise<PagePrice> {
-  const { comparisons, inAzure } = filterOf(compiled);
+  const { comparisons, inAzure, sortedBy, arrays } = filterOf(compiled);
   const { indexer, parameters, environment } = options;
   const own = page.matches?.access ?? UNKNOWN;
   const planned =
@@ -79,12 +99,20 @@ export async function priceOf(
   const { items, bytes, postings } = await readsOf(compiled, options, page, access);
   // The comparisons that one composite index answers count as one.
   const lookups = comparisons - (termCount(planned) - termCount(access));
+  const isInOtherOrder =
+    sortedBy.length > 0 &&
+    !isPrepaid(compiled) &&
+    readsOtherIndex(planned, [...sortedBy, ...keyPaths.map((path) => indexedPath(splitPath(path)).id)]);
+  // A single array costs no more than its item's size says.
+  const elements = arrays.length > 1 ? await joinedElements(compiled, options, page, access, items) : 0;
   const charge =
     PAGE_CHARGE +
     (comparisons > 0 ? CHARGE.filter + CHARGE.furtherComparison * Math.max(0, lookups - 1) : 0) +
     CHARGE.item * items +
     (CHARGE.loadedKb * bytes + CHARGE.returnedKb * page.bytes) / 1024 +
-    CHARGE.posting * postings;
+    CHARGE.posting * postings +
+    (isInOtherOrder ? CHARGE.matchInOtherOrder * (page.matches?.count ?? 0) : 0) +
+    CHARGE.joinedElement * elements;
   const { retrievedCount, indexHits } = page;
   // A page may sample some items before it turns to an index that proves its filter.
   const hasScanned =
@@ -97,6 +125,33 @@ function termCount(access: Access): number {
   return access.kind === 'and' ? access.terms.length : 1;
 }
 
+function readsOtherIndex(access: Access, pathIds: readonly Buffer[]): boolean {
+  if ('terms' in access) return access.terms.some((term) => readsOtherIndex(term, pathIds));
+  return 'pathId' in access && !pathIds.some((id) => id.equals(access.pathId));
+}
+
+/** Whether the first page pays for the whole query. */
+function isPrepaid({ isGathering, tree }: CompiledQuery): boolean {
+  return isGathering || tree.isDistinct;
+}
+
+/** The page that reads the last row of an item pays for its elements. */
+async function joinedElements(
+  compiled: CompiledQuery,
+  options: ExecuteOptions,
+  page: QueryPage,
+  access: Access,
+  items: number,
+): Promise<number> {
+  const isWhole = isPrepaid(compiled);
+  const finished = isWhole || reachesEnd(page) ? items : items - 1;
+  if (finished <= 0) return 0;
+  const sample = await sampleCandidates({ compiled, options, access, page: isWhole ? undefined : page });
+  return (
+    finished * Math.min(ELEMENTS_MAX, await visitsPerItem(filterOf(compiled).arrays, sample, options.pause))
+  );
+}
+
 async function readsOf(
   compiled: CompiledQuery,
   options: ExecuteOptions,
@@ -107,16 +162,18 @@ async function readsOf(
   if (matches === undefined || isRanked(compiled))
     return { items: page.retrievedCount, bytes: page.retrievedBytes, postings: page.postings ?? 0 };
   const meanBytes = options.source.meanItemBytes ?? 0;
-  const isPrepaid = compiled.isGathering || compiled.tree.isDistinct;
-  if (isPrepaid && options.continuation !== undefined) return { items: 0, bytes: 0, postings: 0 };
-  const asked = { compiled, options, access, page: isPrepaid ? undefined : page };
+  const isWhole = isPrepaid(compiled);
+  if (isWhole && options.continuation !== undefined) return { items: 0, bytes: 0, postings: 0 };
+  const asked = { compiled, options, access, page: isWhole ? undefined : page };
   let postings = testsValues(access) ? await testedValues(asked) : 0;
-  if (!isPrepaid) {
+  if (!isWhole) {
     const items = Math.max(matches.count, access.isExact ? 0 : await chargedCandidates(asked));
     return { items, bytes: matches.returnedBytes + (items - matches.returned) * meanBytes, postings };
   }
   let items = 0;
-  if (access.isExact && compiled.columns()?.all.every((path) => options.indexer.coverage(path).indexed))
+  // Azure loads the items of groups.
+  const mayUseIndexes = access.isExact && compiled.tree.groupBy === undefined;
+  if (mayUseIndexes && compiled.columns()?.all.every((path) => options.indexer.coverage(path).indexed))
     postings += compiled.isGathering ? page.indexHits : 0;
   else items = access.isExact && compiled.isGathering ? page.indexHits : await chargedCandidates(asked);
   return { items, bytes: items * meanBytes, postings };
