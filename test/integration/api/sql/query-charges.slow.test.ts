@@ -12,14 +12,20 @@ const itemOf = (n) => ({
   c: (7 * n) % 60,
   name: `Name ${n}`,
   tags: [n % 9],
+  sizes: [n % 4, 4, 5, 6],
+  parts: [n % 5, 7, 8],
   pad: 'x'.repeat(n % 300),
 });
 
-async function open(count) {
+async function open(count, compositeIndexes = []) {
   const deployment = await EngineDeployment.open({ regions: ['A'] });
   onTestFinished(() => deployment.close());
   await deployment.makeContainer({
-    indexingPolicy: { includedPaths: [{ path: '/*' }], excludedPaths: [{ path: '/pad/?' }] },
+    indexingPolicy: {
+      includedPaths: [{ path: '/*' }],
+      excludedPaths: [{ path: '/pad/?' }],
+      compositeIndexes,
+    },
   });
   const { upsert, query } = sqlClient(deployment);
   const write = async (step) => {
@@ -51,6 +57,7 @@ const form = fc.constantFrom(
   'SELECT c.b, SUM(c.a) FROM c WHERE ? GROUP BY c.b',
   'SELECT DISTINCT c.c FROM c WHERE ?',
   'SELECT t FROM c JOIN t IN c.tags WHERE ?',
+  'SELECT VALUE SUM(s) FROM c JOIN s IN c.sizes JOIN p IN c.parts WHERE ?',
 );
 
 test('a charge is the same before and after a flush, cold and warm, and with outdated index entries', async () => {
@@ -107,3 +114,32 @@ test.each(['', 'ORDER BY c.a', 'ORDER BY c.a DESC'])(
     expect(sum).toBeCloseTo((await chargeOf(text)) - 2.8, 0);
   },
 );
+
+test("each of Azure's tuning rules lowers the charge", async () => {
+  const plain = await open(1000);
+  const { chargeOf } = await open(1000, [[{ path: '/b' }, { path: '/a' }]]);
+  const ids = 'SELECT c.id FROM c WHERE';
+  const count = 'SELECT VALUE COUNT(1) FROM c';
+  const joins = 'JOIN s IN c.sizes JOIN p IN c.parts WHERE s = 1 AND p = 2';
+  const subqueries =
+    'JOIN (SELECT VALUE s FROM s IN c.sizes WHERE s = 1) JOIN (SELECT VALUE p FROM p IN c.parts WHERE p = 2)';
+  const some = "SELECT TOP 5 c.id FROM c WHERE CONTAINS(c.name, '1')";
+  for (const [before, after] of [
+    [`${ids} c.pad = 'xxx'`, `${ids} c.name = 'Name 3'`],
+    [`${ids} UPPER(c.name) = 'NAME 3'`, `${ids} c.name = 'Name 3'`],
+    [`${ids} ABS(c.a) = 3`, `${ids} c.a = 3`],
+    [`${ids} c.a > GetCurrentTimestamp()`, `${ids} c.a > GetCurrentTimestampStatic()`],
+    [some, `${some} ORDER BY c.name`],
+    [`${count} WHERE CONTAINS(c.name, '7')`, `${count} WHERE c.b = 7 AND CONTAINS(c.name, '7')`],
+    [`${count} GROUP BY c.a`, `${count} GROUP BY c.b`],
+    [`${ids} c.b = 7 ORDER BY c.a`, `${ids} c.b = 7 ORDER BY c.b, c.a`],
+    [`${ids} c.b = 7 AND c.a > 300`, `${ids} c.b = 7 AND c.a > 300`],
+    [`${count} ${joins}`, `${count} ${subqueries}`],
+    [`SELECT c.id FROM c ${joins}`, `SELECT c.id FROM c ${subqueries}`],
+    ['SELECT * FROM c WHERE c.b = 7', `${ids} c.b = 7`],
+    [`${ids} c.pad = 'xxx'`, `${ids} c.pk = 'q' AND c.pad = 'xxx'`],
+  ])
+    expect.soft(await chargeOf(after), after).toBeLessThan(await plain.chargeOf(before));
+  const grouped = await chargeOf(`${count} WHERE c.b < 25 GROUP BY c.b`);
+  expect(grouped).toBeGreaterThan(2 * (await chargeOf(`${count} WHERE c.b < 25`)));
+});
