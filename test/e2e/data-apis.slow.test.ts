@@ -187,11 +187,11 @@ test('any entities return from JSON, and CSV gives entities', async () => {
   await load('TablesDB/any', 'table.csv', 'PartitionKey,RowKey,owner\neu,01,Ann\n', '--api', 'table');
   expect(await entities('TablesDB/any')).toEqual(['{"PartitionKey":"eu","RowKey":"01","owner":"Ann"}']);
   await load(
-    'TablesDB/times',
+    'TablesDB/2024_times',
     'times.csv',
     'PartitionKey,RowKey,t,t@type\np,r,2024-03-05 10:00:00+0100,DateTime\n',
   );
-  expect((await entities('TablesDB/times'))[0]).toContain('"t":"2024-03-05T09:00:00.0000000Z"');
+  expect((await entities('TablesDB/2024_times'))[0]).toContain('"t":"2024-03-05T09:00:00.0000000Z"');
   const lines = (await samples(edm)).map((value, at) =>
     JSON.stringify({ PartitionKey: 'p', RowKey: `${at || ''}`, id: at, ...value }),
   );
@@ -326,7 +326,7 @@ test.each([
   expect(await expectReturn(`${database}/f`, view, 'csv', '--no-formula-guard')).toMatch(/,"?=1\+1/);
 });
 
-test.each(['m/any', 'k/hits', 'TablesDB/times'])(
+test.each(['m/any', 'k/hits', 'TablesDB/2024_times'])(
   'the export of %s names a key that import takes',
   async (place) => {
     const file = join(folder, 'keyed.jsonl');

@@ -49,6 +49,9 @@ const OPTIONS: Readonly<Record<string, 'database' | 'container'>> = {
   container: 'container',
   con: 'container',
 };
+const UNSUPPORTED =
+  'Orrery runs only `mkdb NAME`, `mkcon NAME /KEY`, `mkitem JSON`, `cd PATH`, `for $X in ARRAY {…}`, ' +
+  '`def NAME [PARAMETERS] {…}` and `$X = VALUE`';
 const READING_COMMANDS = ['query', 'ls', 'print', 'pwd', 'echo'];
 
 /**
@@ -153,6 +156,7 @@ class Shell {
     if (words.some(({ text }) => text === '|'))
       throw new CommandError('only `echo JSON | mkitem` can use a pipe');
     if (READING_COMMANDS.includes(first)) return false;
+    if (!['mkdb', 'mkcon', 'mkitem', 'cd'].includes(first)) throw new CommandError(UNSUPPORTED);
     const {
       args,
       database = this.#path[0] ?? '',
@@ -164,11 +168,7 @@ class Shell {
     else if (form === 'mkcon 2') this.#createContainer(database, { id: name, partitionKey, items: [] });
     else if (form === 'mkitem 1') this.#addItems(database, container, parseExact(name));
     else if (form === 'cd 0' || form === 'cd 1') this.#enter(name);
-    else
-      throw new CommandError(
-        'Orrery runs only `mkdb NAME`, `mkcon NAME /KEY`, `mkitem JSON`, `cd PATH`, ' +
-          '`for $X in ARRAY {…}`, `def NAME [PARAMETERS] {…}` and `$X = VALUE`',
-      );
+    else throw new CommandError(UNSUPPORTED);
     return true;
   }
 

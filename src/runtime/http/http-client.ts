@@ -14,7 +14,7 @@ export interface RequestOptions {
   /** How long the connection may be idle; no limit unless given. */
   readonly silenceMs?: number | undefined;
   /** The pool of connections; that of the process unless given. */
-  readonly agent?: http.Agent;
+  readonly agent?: http.Agent | undefined;
 }
 
 export interface ByteRequest {

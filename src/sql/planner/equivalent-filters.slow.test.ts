@@ -149,14 +149,15 @@ test.each([
   ['SELECT VALUE o.n FROM c.o AS o WHERE ENDSWITH(o.s, "69")', 10],
 ])('%s narrows the items only where that keeps its rows', async (query, loads) => {
   const source = new ArraySource(ITEMS, DEFAULT_POLICY);
-  const found = await rows(source, query);
+  const found = await rows(source, query, { itemCountMax: 1000 });
   expect(found).toEqual(await rows(new ArraySource(ITEMS, NO_POLICY), query));
   expect(found.length).toBeGreaterThan(0);
   expect(source.loads).toBeLessThanOrEqual(loads);
 });
 
-test('aliases that double the filter at each step do not hold the planner up', async () => {
-  const joins = Array.from({ length: 60 }, (_, i) => `JOIN (SELECT VALUE v${i} + v${i}) v${i + 1}`);
-  const query = `SELECT VALUE c.id FROM c JOIN c.o.n v0 ${joins.join(' ')} WHERE v60 = 0`;
-  expect(await rows(new ArraySource(ITEMS, DEFAULT_POLICY), query)).toEqual(['"0"']);
+test('aliases that triple the filter at each step do not hold the planner up', async () => {
+  let rowsOf = 'SELECT VALUE c.o.n FROM c';
+  for (let depth = 0; depth < 30; depth++) rowsOf = `SELECT VALUE v + v + v FROM (${rowsOf}) v`;
+  const query = `SELECT VALUE v FROM (${rowsOf}) v WHERE v = 0`;
+  expect(await rows(new ArraySource(ITEMS, DEFAULT_POLICY), query)).toEqual(['0']);
 });
