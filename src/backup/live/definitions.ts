@@ -21,7 +21,7 @@ const NAMES: Readonly<Partial<Record<Model['api'], { database: RegExp; container
     database: /^[^/\\. "$*<>:|?#\0]{1,63}$/,
     container: /^(?!\.|system\.)([^$\0]|\$(2F|5C|3F|23|20))+$/,
   },
-  cassandra: { database: /^\w{1,222}$/, container: /^\w{1,222}$/ },
+  cassandra: { database: /^[\w-]{1,222}$/, container: /^[\w-]{1,222}$/ },
   table: { database: new RegExp(`^${TABLE_LAYOUT.database}$`), container: TABLE_LAYOUT.name },
 };
 

@@ -26,7 +26,7 @@ test('a resource whose condition is false needs no name and no scope', async () 
       resource('Microsoft.KeyVault/vaults', name, { existing: true, condition, ...more });
     const resources = {
       vault: vault("[parameters('key').vault]"),
-      far: vault('far', { subscriptionId: '', resourceGroup: '' }),
+      far: vault('far', { subscriptionId: 'other', resourceGroup: '' }),
       data: database('d', { dependsOn: ['vault', 'far'] }),
     };
     return bodyOf(symbolic(resources, { parameters: { key: { type: 'object', nullable: true } } }));
@@ -49,6 +49,28 @@ test('an account without `locations` has the region of its `location`, and may h
   expect((await read(accountResourceId('lone'))).properties).toMatchObject({
     ...properties,
     locations: [{ locationName: 'East US' }],
+  });
+});
+
+test('an empty resource group is the present one, and names may have hyphens', async () => {
+  const { read, deploy } = await start();
+  const named = (type, name, more = {}) =>
+    resource(`${ACCOUNTS}/${type}`, `orrery/${name}`, {
+      properties: { resource: { id: name.replace(/.*\//, ''), ...more } },
+    });
+  const schema = { columns: [{ name: 'k', type: 'int' }], partitionKeys: [{ name: 'k' }] };
+  const resources = [
+    named('tables', 'audit-log'),
+    named('cassandraKeyspaces', 'shop-1'),
+    named('cassandraKeyspaces/tables', 'shop-1/by-day', { schema }),
+  ];
+  const { error } = await deploy(
+    bodyOf({ resources: [{ ...nested('m', { resources }), resourceGroup: '' }] }),
+  );
+  expect(error).toBeUndefined();
+  expect((await read(`${OWN}/tables`)).value).toMatchObject([{ name: 'audit-log' }]);
+  expect((await read(`${OWN}/cassandraKeyspaces/shop-1/tables/by-day`)).properties.resource).toMatchObject({
+    schema,
   });
 });
 

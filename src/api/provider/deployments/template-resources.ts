@@ -101,12 +101,10 @@ async function locate(
   if (parent !== undefined && !/^[^/]*\./.test(type))
     [type, name] = [`${parent.type}/${type}`, `${parent.name}/${name}`];
   if (name.includes(UNKNOWN)) name = type.split('/').slice(1).fill(UNKNOWN).join('/');
-  const subscription = await field('subscriptionId', SUBSCRIPTION_ID);
-  // A subscription without a resource group is the scope itself.
-  const group = await field(
-    'resourceGroup',
-    memberOf(definition, 'subscriptionId') === undefined ? home : '',
-  );
+  // An empty text is as good as none. A subscription without a resource group is the scope itself.
+  const named = await field('subscriptionId', '');
+  const subscription = named || SUBSCRIPTION_ID;
+  const group = (await field('resourceGroup', '')) || (named === '' ? home : '');
   const base = scopeIdOf(subscription === UNKNOWN ? SUBSCRIPTION_ID : subscription, group);
   const scope = await field('scope', base);
   const isRelative = !scope.startsWith('/') && scope !== UNKNOWN;
