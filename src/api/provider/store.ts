@@ -43,7 +43,7 @@ export interface LockRecord {
 export interface DeploymentRecord {
   readonly id: string;
   /** Only a deployment to the subscription has one. */
-  readonly location?: string;
+  readonly location?: string | undefined;
   readonly tags: JsonObject;
   /** As the API shows them. */
   readonly properties: JsonObject;

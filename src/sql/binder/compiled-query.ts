@@ -81,7 +81,7 @@ export interface CompiledQuery {
   readonly predicate: Predicate | undefined;
   /** The whole WHERE clause, in terms of what an index could answer. */
   readonly condition: Condition | undefined;
-  /** A query on the items whose WHERE holds for every item that adds to the result. It need not be runnable. */
+  /** Only for planning: a query on the items, whose WHERE holds for each that adds to the result. */
   readonly filtering: Query;
   /** Caches the latest access path. Undefined if the query is long, or its plan may differ between runs. */
   readonly lastAccess: LastAccess | undefined;

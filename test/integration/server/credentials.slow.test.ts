@@ -114,7 +114,7 @@ const MANAGEMENT = ROUTE_LINES.map((line) => {
   if (/^(GET|HEAD)|( |management)\/sql\/|BackupInformation$/.test(line)) return [line, 'read'];
   return [
     line,
-    /Keys?$|ConnectionStrings|sqlRole|mongodb(Role|User)|policyAssignments|locks/.test(line)
+    /Keys?$|ConnectionStrings|(sql|table)Role|mongodb(Role|User)|policyAssignments|locks/.test(line)
       ? 'administer'
       : 'change',
   ];

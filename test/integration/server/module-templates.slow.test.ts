@@ -82,7 +82,10 @@ test('what a template reads of a skipped resource is unknown, and reaches no res
     cards: output("[map(reference('endpoint').cards, lambda('c', lambdaVariables('c').id))]", 'array'),
     secret: output("[listSecrets('endpoint', '2024-01-01').first]"),
   };
-  const network = nested('network', symbolic({ endpoint }, { outputs }));
+  const telemetry = nested("[uniqueString(parameters('where'))]", {});
+  const parameters = { where: { type: 'string' } };
+  const where = { value: "[reference(resourceId('Microsoft.Network/virtualNetworks', 'n')).location]" };
+  const network = nested('network', symbolic({ endpoint, telemetry }, { parameters, outputs }), { where });
   const ofNetwork = (name) => `[tryGet(reference('network').outputs, '${name}', 'value')]`;
   const grant = resource(`${ACCOUNTS}/sqlRoleAssignments`, 'orrery/r', {
     properties: { principalId: ofNetwork('secret'), roleDefinitionId: 'none', scope: OWN },

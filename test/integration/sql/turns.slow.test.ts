@@ -65,7 +65,7 @@ describe('a running query yields to other work', () => {
     'SELECT VALUE MAKESET(c.tags) FROM c',
     'SELECT DISTINCT c.tags FROM c',
     'SELECT VALUE COUNT(1) FROM (SELECT DISTINCT c.s, c.tags FROM c)',
-    'SELECT c.id FROM c WHERE c.a >= 0 AND NOT (c.s >= "a")',
+    'SELECT c.id FROM c WHERE c.a >= 0 AND NOT ((c.s || "") >= "a")',
     'SELECT * FROM c WHERE c.tags[0] = 9 ORDER BY c.s',
     'SELECT TOP 5 * FROM c WHERE c.a + 1 > 990 ORDER BY c.b, c.a DESC',
     'SELECT TOP 9000 c.id FROM c ORDER BY VectorDistance([c.a, c.b], [1, 2])',

@@ -12,9 +12,7 @@ const COLUMNS_MAX = 2000;
 /** Cassandra takes no hyphen, but Azure does, and its templates use it. */
 export function checkName(object: string, name: string): void {
   if (!/^[\w-]{1,222}$/.test(name))
-    refuse(
-      `"${name}" is not a valid ${object} name: it must have 1 to 222 letters, digits, hyphens or underscores`,
-    );
+    refuse(`"${name}" is not a valid ${object} name: use 1 to 222 letters, digits, hyphens or underscores`);
 }
 
 function addColumn(

@@ -38,7 +38,8 @@ export const DEPLOYMENT_ROUTES: readonly Route[] = [SUBSCRIPTION, GROUP].flatMap
 });
 
 function recordOf({ provider, param }: Call): DeploymentRecord {
-  const id = `${scopeIdOf(SUBSCRIPTION_ID, param('group'))}/providers/${DEPLOYMENT_TYPE}/${param('deployment')}`;
+  const scope = scopeIdOf(SUBSCRIPTION_ID, param('group'));
+  const id = `${scope}/providers/${DEPLOYMENT_TYPE}/${param('deployment')}`;
   return found(
     provider.deployments.find(id),
     `The deployment '${param('deployment')}'`,

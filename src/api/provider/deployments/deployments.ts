@@ -6,7 +6,6 @@ import type { ProviderOptions } from '../hosted-account.ts';
 import { ProviderError } from '../http/errors.ts';
 import { DEPLOYMENT_TYPE, isWithin, sameName, typeOfId } from '../http/paths.ts';
 import type { DeploymentRecord, ProviderStore } from '../store.ts';
-import type { DeploymentRequest } from './deployment-request.ts';
 import { measure, type Result, SECRECY } from './values.ts';
 
 /**
@@ -17,7 +16,7 @@ const HISTORY_CHARACTERS_MAX = 2 << 20;
 
 /** What the history reads of a `TemplateRun`. */
 interface Run {
-  readonly request: Pick<DeploymentRequest, 'id' | 'location' | 'tags'>;
+  readonly request: Pick<DeploymentRecord, 'id' | 'location' | 'tags'>;
   readonly pass: { readonly correlationId: string; readonly diagnostics: readonly JsonObject[] };
   readonly parameters: ReadonlyMap<string, Result>;
   readonly outputs: ReadonlyMap<string, Result>;

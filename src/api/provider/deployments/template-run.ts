@@ -185,6 +185,9 @@ export class TemplateRun {
     if (work.isDry && condition !== UNKNOWN && resource.group !== '' && !sameName(type, GROUP_TYPE))
       await this.#readGroup(resource.group);
     if (sameName(type, DEPLOYMENT_TYPE)) {
+      // Azure's modules report their use by an empty deployment, whose name may come from any resource.
+      const isEmpty = Object.keys(templateOf(asObject(definition.properties)).resources ?? {}).length === 0;
+      if (isEmpty && !work.isDry && id.includes(UNKNOWN)) return { isSkipped: true };
       if (!work.isDry) demandKnown(id, [condition]);
       const nested = await this.#nested(resource);
       await this.#step(id, () => this.#runNested(nested));
