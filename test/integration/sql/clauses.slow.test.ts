@@ -541,7 +541,8 @@ describe('the state that a page carries over to the next', () => {
   test('nothing is carried over to another state, another time or another query', async () => {
     const source = new ArraySource(items, DEFAULT_POLICY);
     const carryOvers = new CarryOvers();
-    const query = 'SELECT c.k, COUNT(1) AS n FROM c WHERE NOT (c.s = @s OR c.k = c.s) GROUP BY c.k';
+    // No index may answer the filter, because this source keeps the postings of a deleted item.
+    const query = 'SELECT c.k, COUNT(1) AS n FROM c WHERE [c.s, c.k] != [@s, c.k] GROUP BY c.k';
     const parameters = { '@s': 'none' };
     const { continuation = '' } = await page(source, query, { itemCountMax: 1, carryOvers, parameters });
     const other = await page(source, query, { carryOvers, continuation, parameters: { '@s': 's1' } });
