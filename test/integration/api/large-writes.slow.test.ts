@@ -311,7 +311,9 @@ test('CQL writes many rows, and a large set, in steps', async () => {
   const where = 'WHERE p = -2 AND c = 0';
   const addIn = (region, elements) => send(`UPDATE ks.t SET s = s + {${elements}} ${where}`, region);
   const add = (elements) => addIn('A', elements);
-  await regions.until(add(numbers(40_000)));
+  // The region that has written a row last would not decode it again.
+  await regions.until(addIn('B', numbers(40_000)));
+  await regions.run(30_000);
   await within(TEXT, Promise.all([-1, -2, -3].map(add)));
   await mergedInSteps([() => add(-4), () => addIn('B', -5)]);
   await regions.run(30_000);
