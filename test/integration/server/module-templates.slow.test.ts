@@ -160,3 +160,19 @@ test("each API's roles name its own actions, also those that allow nothing here"
   for (const api of ['sql', 'table'])
     expect((await read(`${OWN}/${api}RoleDefinitions`)).value.slice(2)).toMatchObject([{ name: api }]);
 });
+
+test('a filter by tag lists only the groups of one environment', async () => {
+  const { ask, read } = await start();
+  for (const name of ['dev', 'prod'])
+    await ask(`PUT ${groupId(name)}`, { body: { location: 'westus', tags: { 'azd-env-name': name } } });
+  const listed = async (filter) => {
+    const { value, error } = await read(
+      `${SUBSCRIPTION}/resourcegroups?$filter=${encodeURIComponent(filter)}`,
+    );
+    return error?.code ?? value.map(({ name }) => name);
+  };
+  expect(await listed("tagName eq 'azd-env-name' and tagValue eq 'dev'")).toEqual(['dev']);
+  expect(await listed("tagname eq 'azd-env-name'")).toEqual(['dev', 'prod']);
+  expect(await listed('')).toEqual(['orrery', 'dev', 'prod']);
+  expect(await listed("managedBy eq 'me'")).toBe('BadRequest');
+});

@@ -9,7 +9,7 @@ import { object, objects } from '../http/fields.ts';
 import { GROUP, SUBSCRIPTION, sameName } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import { LOCATIONS } from '../subscription/locations.ts';
-import { readFilter } from './filter.ts';
+import { meetsTagTerms, meetsTerm, readFilter, TAG_TERMS } from './filter.ts';
 import { RESOURCE_TYPES } from './resource-types.ts';
 
 const ACCOUNT_TYPE = 'Microsoft.DocumentDB/databaseAccounts';
@@ -18,7 +18,6 @@ const LISTED_TYPES = [ACCOUNT_TYPE, 'Microsoft.Insights/metricAlerts', 'Microsof
 /** Clients use the first of these. Every route also accepts other versions. */
 const API_VERSIONS = ['2025-10-15', '2024-11-15', '2021-10-15'];
 const TERMS = ['resourcegroup eq', 'resourcetype eq', 'name eq', 'location eq'];
-const TAG_TERMS = ['tagname eq', 'tagname startswith', 'tagvalue eq'];
 
 const PROVIDERS = [...new Set(RESOURCE_TYPES.map((type) => type.replace(/\/.*/, '')))].map((namespace) => ({
   id: `/subscriptions/${SUBSCRIPTION_ID}/providers/${namespace}`,
@@ -64,17 +63,11 @@ async function listResources(call: Call): Promise<HttpResponse> {
 }
 
 function passes(resource: JsonObject, filter: ReadonlyMap<string, string>): boolean {
-  const has = (term: string, actual: unknown) => sameName(filter.get(term) ?? `${actual}`, `${actual}`);
-  const prefix = (filter.get('tagname startswith') ?? '').toLowerCase();
-  const isTagged = Object.entries(object(resource, 'tags') ?? {}).some(
-    ([name, value]) =>
-      has('tagname eq', name) && name.toLowerCase().startsWith(prefix) && has('tagvalue eq', value),
-  );
   return (
-    has('resourcegroup eq', String(resource.id).split('/')[4]) &&
-    has('resourcetype eq', resource.type) &&
-    has('name eq', resource.name) &&
+    meetsTerm(filter, 'resourcegroup eq', String(resource.id).split('/')[4]) &&
+    meetsTerm(filter, 'resourcetype eq', resource.type) &&
+    meetsTerm(filter, 'name eq', resource.name) &&
     foldedRegionName(filter.get('location eq') ?? String(resource.location)) === resource.location &&
-    (isTagged || !TAG_TERMS.some((term) => filter.has(term)))
+    meetsTagTerms(filter, object(resource, 'tags'))
   );
 }

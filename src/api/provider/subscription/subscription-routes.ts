@@ -12,6 +12,7 @@ import { required, tagMap, text } from '../http/fields.ts';
 import { GROUP, GROUP_TYPE, isWithin, NAMESPACE, SUBSCRIPTION, sameName } from '../http/paths.ts';
 import type { Call, Route } from '../http/route.ts';
 import { deleteAlertsOfGroup } from '../monitoring/insights-alerts.ts';
+import { meetsTagTerms, readFilter, TAG_TERMS } from '../resources/filter.ts';
 import type { ProviderState } from '../store.ts';
 import { findLocation, LOCATIONS, type Location, locationNamed } from './locations.ts';
 
@@ -42,11 +43,7 @@ export const SUBSCRIPTION_ROUTES: readonly Route[] = [
     path: `${SUBSCRIPTION}${NAMESPACE}/locations/{location}`,
     run: ({ param, id }) => ok(providerLocation(found(findLocation(param('location')), id))),
   },
-  {
-    method: 'GET',
-    path: `${SUBSCRIPTION}/resourceGroups`,
-    run: ({ provider }) => list(provider.store.state.groups.map(groupResource)),
-  },
+  { method: 'GET', path: `${SUBSCRIPTION}/resourceGroups`, run: listGroups },
   { method: 'HEAD', path: GROUP, run: (call) => groupOf(call) && empty() },
   { method: 'GET', path: GROUP, run: (call) => ok(groupResource(groupOf(call))) },
   {
@@ -76,6 +73,13 @@ function providerLocation({ name }: Location): JsonObject {
       status: 'Online',
     },
   };
+}
+
+function listGroups({ provider, query }: Call): HttpResponse {
+  const filter = readFilter(query, TAG_TERMS);
+  return list(
+    provider.store.state.groups.filter(({ tags }) => meetsTagTerms(filter, tags)).map(groupResource),
+  );
 }
 
 function groupOf({ provider, param }: Call): Group {
