@@ -1,5 +1,6 @@
 import { start } from 'orrery';
 import { expect, onTestFinished, test } from 'vitest';
+import { freePort } from '../kit/ports.mjs';
 import { manage } from './kit/server-process.ts';
 import { SqlClient } from './kit/sql-client.ts';
 
@@ -27,9 +28,10 @@ async function open(options) {
     const regions = (await manage(db, 'GET', '/regions')).json.map(({ isDecider, ...region }) => region);
     return { ...account, balancing, rateLimit, burstCapacity, regions };
   };
-  /** The status of a write at the first region's own endpoint. */
+  const [{ endpoint }] = db.regions;
+  /** The status of a write at the endpoint that the first region had at the start. */
   const write = async () => {
-    const client = new SqlClient(db.regions[0].endpoint);
+    const client = new SqlClient(endpoint);
     return (await client.ask('POST', '/dbs', { body: { id: 'd' } }).finally(() => client.close())).status;
   };
   return { db, change, settings, write };
@@ -87,6 +89,23 @@ test.each([
   expect(await settings()).toEqual(first);
   expect(await write()).toBe(201);
 });
+
+test.each(['none', 'process'])(
+  'a region that returns has the port of its new place, with the isolation %s',
+  async (isolation) => {
+    const port = await freePort(10);
+    const { change } = await open({ regions: ['North Europe', 'West US', 'East US'], port, isolation });
+    for (const region of [WEST, EAST]) await change('POST /regions/remove', region);
+    await change('POST /regions/add', EAST);
+    const client = new SqlClient(`http://127.0.0.1:${port + 3}/`);
+    const { status, headers } = await client.ask('GET', '/dbs').finally(() => client.close());
+    expect([status, headers['x-ms-substatus']]).toEqual([403, '1008']);
+    await change('POST /regions/add', WEST);
+    const { regions } = await change('GET /apis');
+    const offsets = regions.map(({ name, endpoint }) => [name, new URL(endpoint).port - port]);
+    expect(Object.fromEntries(offsets)).toEqual({ 'North Europe': 1, 'East US': 2, 'West US': 3 });
+  },
+);
 
 test('the reset removes users, and brings back the key', async () => {
   const { db, change, write } = await open({});

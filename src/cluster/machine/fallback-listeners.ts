@@ -7,6 +7,8 @@ import type { HttpHandler, HttpListener, Runtime } from '../../runtime/index.ts'
 export interface FallbackListenersOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
+  /** The region's SQL port; undefined once it has been removed. */
+  readonly portOf: (region: string) => number | undefined;
   /** Opens a listener of the SQL API. */
   readonly listenAt: (port: number, handle: HttpHandler) => Promise<HttpListener>;
 }
@@ -36,7 +38,7 @@ export class FallbackListeners {
   /** Takes the region's ports. Only the SQL port stays open for a region that has left the account. */
   async open(region: string, port: number, apis: ApiListenOptions): Promise<void> {
     const { directory, listenAt } = this.#options;
-    if (!this.#sql.has(port)) this.#sql.set(port, await listenAt(port, this.#refusalOf(region)));
+    if (!this.#sql.has(port)) this.#sql.set(port, await listenAt(port, this.#refusalOf(region, port)));
     if (findRegion(directory.state, region) === undefined) await this.#releaseApis(port);
     else if (!this.#apis.has(port)) {
       const unserved = this.unservedOf(region);
@@ -65,8 +67,8 @@ export class FallbackListeners {
     this.#apis.delete(port);
   }
 
-  #refusalOf(region: string): HttpHandler {
-    const { runtime, directory } = this.#options;
+  #refusalOf(region: string, port: number): HttpHandler {
+    const { runtime, directory, portOf } = this.#options;
     const gone = createRefusal(runtime, regionGone(region));
     const down = createRegionDownRefusal(
       runtime,
@@ -74,8 +76,8 @@ export class FallbackListeners {
       () => directory.state.regions.length > 1,
     );
     return (request) => {
-      // The region may be taken offline, or out of the account, while it is down.
-      if (isGone(directory.state, region)) return gone(request);
+      // The region may be taken offline, or out of the account, while it is down, and return on another port.
+      if (isGone(directory.state, region) || portOf(region) !== port) return gone(request);
       this.unservedOf(region).count(sqlRequestKind(request));
       return down(request);
     };

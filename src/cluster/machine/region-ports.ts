@@ -7,16 +7,18 @@ export class RegionPorts {
   readonly #options: SupervisedRegionsOptions;
   readonly #needsFallback: (region: string) => boolean;
   readonly #ports = new Map<string, number>();
+  /** The ports of removed regions. One that returns, and has no fixed port, takes its own again. */
+  readonly #formerPorts = new Map<string, number>();
 
   constructor(options: SupervisedRegionsOptions, needsFallback: (region: string) => boolean) {
-    this.fallbacks = new FallbackListeners(options);
+    this.fallbacks = new FallbackListeners({ ...options, portOf: (region) => this.#ports.get(region) });
     this.#options = options;
     this.#needsFallback = needsFallback;
   }
 
   /** 0 for any free one. */
   of(region: string): number {
-    return this.#ports.get(region) ?? this.#options.portOf(region);
+    return this.#ports.get(region) ?? (this.#options.portOf(region) || this.#formerPorts.get(region) || 0);
   }
 
   keep(region: string, port: number): void {
@@ -24,6 +26,7 @@ export class RegionPorts {
   }
 
   forget(region: string): void {
+    this.#formerPorts.set(region, this.#ports.get(region) ?? 0);
     this.#ports.delete(region);
   }
 

@@ -35,16 +35,13 @@ export class RegionListeners {
     this.#options = options;
   }
 
-  /** Opens a listener for the region, or reuses its own or a retired one on the same port. */
+  /** Opens a listener for the region, or reuses the one on its port. */
   async open(region: string, answering: RegionHandlers): Promise<void> {
-    const own = this.#endpoints.find((endpoint) => endpoint.region === region);
-    if (own !== undefined) {
-      own.answering = answering;
-      own.isRetired = false;
-      return;
-    }
     const wanted = this.#options.portOf(region);
-    const former = this.#endpoints.find((one) => one.isRetired && wanted !== 0 && one.wanted === wanted);
+    // A fixed port goes with the region's place, which may be another when a removed region returns.
+    const former = this.#endpoints.find(
+      (one) => one.wanted === wanted && (wanted !== 0 || one.region === region),
+    );
     if (former !== undefined) {
       former.region = region;
       former.answering = answering;
@@ -61,7 +58,7 @@ export class RegionListeners {
   }
 
   retire(region: string): void {
-    const endpoint = this.#endpoints.find((one) => one.region === region);
+    const endpoint = this.#endpoints.find((one) => one.region === region && !one.isRetired);
     if (endpoint === undefined) return;
     const handle = createRefusal(this.#options.runtime, regionGone(region));
     endpoint.answering = { handle, refuse: endpoint.answering.refuse };
