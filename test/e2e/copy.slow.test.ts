@@ -62,8 +62,14 @@ async function fillAccount() {
     computedProperties: [{ name: 'big', query: 'SELECT VALUE UPPER(c.mail) FROM c' }],
   };
   await source.create('/dbs/shop/colls', orders, {
-    'x-ms-cosmos-offer-autopilot-settings': '{"maxThroughput":30000}',
+    'x-ms-cosmos-offer-autopilot-settings':
+      '{"maxThroughput":30000,"autoUpgradePolicy":{"throughputPolicy":{"incrementPercent":10}}}',
   });
+  const offer = (await source.ask('GET', '/offers')).json.Offers.find(
+    ({ content }) => content.offerAutopilotSettings,
+  );
+  const content = { ...offer.content, throughputBuckets: [{ id: 2, maxThroughputPercentage: 30 }] };
+  expect((await source.ask('PUT', `/offers/${offer.id}`, { ...offer, content })).status).toBe(200);
   await source.create(
     '/dbs/shop/colls',
     { id: 'slow', partitionKey: { paths: ['/pk'], kind: 'Hash' } },

@@ -8,6 +8,7 @@ import type {
   Model,
   ScriptDefinition,
   Throughput,
+  ThroughputBucket,
 } from '../../resource/index.ts';
 import type { RestoreJob, RestoreOrder } from '../protocol/index.ts';
 
@@ -36,6 +37,7 @@ export interface LoadOutcome {
 export interface RestoredContainer {
   readonly definition: ContainerDefinition;
   readonly throughput: Throughput | undefined;
+  readonly buckets?: readonly ThroughputBucket[] | undefined;
   readonly scripts: readonly ScriptDefinition[];
 }
 

@@ -5,7 +5,7 @@
  * time. The *order* is the user's request, whose `as` gives the database or container a new name. `indexes`
  * are global secondary indexes, which are created anew instead of being restored.
  */
-import { type AccountState, accessOf, type ContainerRecord } from '../../account/index.ts';
+import { type AccountState, accessOf, type ContainerRecord, type OfferRecord } from '../../account/index.ts';
 import type { RestoredContainer, RestoredDatabase, RestoredUser } from '../../api/management/index.ts';
 import type { RestoreOrder } from '../../api/protocol/index.ts';
 import { TABLE_LAYOUT } from '../../api/protocol/index.ts';
@@ -64,7 +64,7 @@ export async function restoredDefinitions(
     database: {
       id: target.database,
       model: source.model,
-      throughput: throughputOf(state, source.rid),
+      throughput: offerOf(state, source.rid)?.throughput,
       encryptionKeys: keys.map(({ kind, id, properties }) => ({ kind, id, properties })),
       containers,
     },
@@ -84,8 +84,8 @@ function targetOf({ database, container, as }: RestoreOrder): { database: string
   return { database: slash < 0 ? database : as.slice(0, slash), container: as.slice(slash + 1) };
 }
 
-function throughputOf({ offers }: AccountState, rid: string): RestoredContainer['throughput'] {
-  return Object.values(offers).find(({ resourceRid }) => resourceRid === rid)?.throughput;
+function offerOf({ offers }: AccountState, rid: string): OfferRecord | undefined {
+  return Object.values(offers).find(({ resourceRid }) => resourceRid === rid);
 }
 
 function partsOf(
@@ -94,7 +94,8 @@ function partsOf(
   definition: ContainerDefinition,
 ): RestoredContainer {
   const scripts = Object.values(state.scripts).filter(({ containerRid }) => containerRid === rid);
-  return { definition, throughput: throughputOf(state, rid), scripts: scripts.map((one) => one.definition) };
+  const { throughput, buckets } = offerOf(state, rid) ?? {};
+  return { definition, throughput, buckets, scripts: scripts.map((one) => one.definition) };
 }
 
 /** A link or a rid may name the merge procedure. Only its id is sure to hold in the new container. */

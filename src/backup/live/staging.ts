@@ -9,6 +9,7 @@ import { isDeepStrictEqual } from 'node:util';
 import {
   type AccountState,
   accessOf,
+  bucketsField,
   type ContainerRecord,
   type DatabaseRecord,
   type Directory,
@@ -22,6 +23,7 @@ import {
   normalizeAccess,
   normalizeContainer,
   normalizeScript,
+  parseBuckets,
   scriptBody,
 } from '../../resource/index.ts';
 
@@ -55,7 +57,7 @@ export async function* stageDatabase(
     const definition = await fitted(options, rid, container.definition, wanted.model);
     const record = await createContainer(options, rid, { ...container, definition }, true);
     yield record;
-    await createScripts(options, record, container);
+    await completeContainer(options, record, container);
   }
 }
 
@@ -150,11 +152,24 @@ function createContainer(
   });
 }
 
-async function createScripts(
+/** Adds what the command that creates a container cannot name: its throughput buckets and scripts. */
+async function completeContainer(
   { directory, timeMs }: StagingOptions,
   { rid }: ContainerRecord,
-  { scripts }: RestoredContainer,
+  { buckets: given, scripts }: RestoredContainer,
 ): Promise<void> {
+  const offer = Object.values(directory.state.offers).find(({ resourceRid }) => resourceRid === rid);
+  if (offer !== undefined && given?.length) {
+    // The account directory of an older release would drop the buckets in silence.
+    const buckets = bucketsField(directory.state, offer, parseBuckets({ throughputBuckets: [...given] }));
+    await directory.execute({
+      kind: 'replaceOffer',
+      rid: offer.rid,
+      throughput: offer.throughput,
+      ...buckets,
+      timeMs,
+    });
+  }
   for (const script of scripts) {
     const definition = normalizeScript(script.kind, scriptBody(script));
     await directory.execute({ kind: 'createScript', containerRid: rid, definition, timeMs });
@@ -170,7 +185,7 @@ export async function createIndexes(
   const warnings: string[] = [];
   for (const index of indexes) {
     try {
-      await createScripts(options, await createContainer(options, databaseRid, index, false), index);
+      await completeContainer(options, await createContainer(options, databaseRid, index, false), index);
     } catch (error) {
       if (!(error instanceof DatabaseError)) throw error;
       warnings.push(`the global secondary index ${index.definition.id} is left out: ${error.message}`);

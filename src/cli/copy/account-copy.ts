@@ -10,6 +10,7 @@ import { ContainerCopy, type ContainerPlan, type CopyContext } from './container
 import {
   apiAt,
   checkPartitionKey,
+  copyBuckets,
   copyEncryptionKeys,
   copyPolicies,
   copyScripts,
@@ -21,6 +22,7 @@ import {
   isSecondaryIndex,
   type Resource,
   type Sides,
+  sourceOffer,
 } from './definitions.ts';
 import { missesDeletes } from './delete-feed.ts';
 import { SchemaCopy } from './schema-copy.ts';
@@ -336,7 +338,9 @@ export class AccountCopy {
     }
     await createInApiLike(sides, api, { database, container: source.id });
     if (api === 'table') await copyPolicies(sides, link, source);
-    return readResource(sides.target, link);
+    const created = await readResource(sides.target, link);
+    await copyBuckets(sides, await sourceOffer(sides, source, name), created, name);
+    return created;
   }
 
   async #expiryOf(

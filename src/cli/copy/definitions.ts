@@ -16,10 +16,12 @@ export interface Sides {
 }
 
 interface Offer {
+  readonly id: string;
   readonly offerResourceId: string;
   readonly content?: {
     readonly offerThroughput?: number;
-    readonly offerAutopilotSettings?: { readonly maxThroughput: number };
+    readonly offerAutopilotSettings?: { readonly maxThroughput: number; readonly autoUpgradePolicy?: Json };
+    readonly throughputBuckets?: readonly Json[];
   };
 }
 
@@ -87,7 +89,8 @@ export async function createLike(
       headers: { 'content-type': 'application/json', ...version, ...headers },
       body,
     });
-  let response = await create(await throughputHeaders(sides, resource, name));
+  const offer = await sourceOffer(sides, resource, name);
+  let response = await create(throughputHeaders(offer));
   if (response.status === 400 && /serverless/i.test(response.text)) {
     note(`the target is serverless, so ${name} gets no provisioned throughput`);
     response = await create({});
@@ -97,7 +100,9 @@ export async function createLike(
     response = await target.demand({ method: 'GET', path: `${feed}/${resource.id}` });
   if (response.status >= 400)
     throw new Refusal(response.status, `the target cannot create ${name}: ${describeRefusal(response)}`);
-  return JSON.parse(response.text);
+  const created: Resource = JSON.parse(response.text);
+  await copyBuckets(sides, offer, created, name);
+  return created;
 }
 
 /** The API of a database or container; undefined for NoSQL. */
@@ -135,25 +140,59 @@ export async function copyPolicies({ target }: Sides, link: string, source: Reso
   await target.demand({ method: 'PUT', path: link, headers, body: JSON.stringify(definitionOf(source)) });
 }
 
-async function throughputHeaders(
+/** Undefined without throughput of its own, or if the source does not tell it. */
+export async function sourceOffer(
   { source, note }: Sides,
   resource: Resource,
   name: string,
-): Promise<Record<string, string>> {
-  const offers = await source.list<Offer>('offers', 'Offers').catch((error) => {
-    if (!(error instanceof Refusal) || ![400, 401, 403].includes(error.status)) throw error;
+): Promise<Offer | undefined> {
+  return offerOf(source, resource).catch((error) => {
+    if (!isDeclined(error)) throw error;
     note(
       `the source does not tell the throughput of ${name} (${error.message}), so the target sets its default`,
     );
-    return [];
+    return undefined;
   });
-  const { offerThroughput, offerAutopilotSettings } =
-    offers.find(({ offerResourceId }) => offerResourceId === resource._rid)?.content ?? {};
+}
+
+async function offerOf(client: SqlClient, { _rid }: Resource): Promise<Offer | undefined> {
+  return (await client.list<Offer>('offers', 'Offers')).find(
+    ({ offerResourceId }) => offerResourceId === _rid,
+  );
+}
+
+function isDeclined(error: unknown): error is Refusal {
+  return error instanceof Refusal && [400, 401, 403].includes(error.status);
+}
+
+function throughputHeaders(offer: Offer | undefined): Record<string, string> {
+  const { offerThroughput, offerAutopilotSettings } = offer?.content ?? {};
   if (offerAutopilotSettings !== undefined) {
-    const { maxThroughput } = offerAutopilotSettings;
-    return { 'x-ms-cosmos-offer-autopilot-settings': JSON.stringify({ maxThroughput }) };
+    const { maxThroughput, autoUpgradePolicy } = offerAutopilotSettings;
+    return { 'x-ms-cosmos-offer-autopilot-settings': JSON.stringify({ maxThroughput, autoUpgradePolicy }) };
   }
   return offerThroughput === undefined ? {} : { 'x-ms-offer-throughput': String(offerThroughput) };
+}
+
+/** Gives a new container the throughput buckets of the source's offer, which its creation cannot name. */
+export async function copyBuckets(
+  { target, note }: Sides,
+  wanted: Offer | undefined,
+  created: Resource,
+  name: string,
+): Promise<void> {
+  const { throughputBuckets } = wanted?.content ?? {};
+  if (!throughputBuckets?.length) return;
+  try {
+    const offer = await offerOf(target, created);
+    if (offer === undefined) throw new Refusal(400, 'it has no throughput of its own');
+    const body = JSON.stringify({ ...offer, content: { ...offer.content, throughputBuckets } });
+    const headers = { 'content-type': 'application/json' };
+    await target.demand({ method: 'PUT', path: `offers/${offer.id}`, headers, body });
+  } catch (error) {
+    if (!isDeclined(error)) throw error;
+    note(`${name} gets no throughput buckets in the target: ${error.message}`);
+  }
 }
 
 /** Creates the wrapped keys that an encryption policy names, and that the target lacks. */

@@ -262,7 +262,9 @@ export class SqlClient {
       };
     const isFeed = segments.length % 2 === 1;
     const type = segments.at(isFeed ? -1 : -2);
-    const link = type === '_statements' ? '' : (isFeed ? segments.slice(0, -1) : segments).join('/');
+    const named = type === '_statements' ? '' : (isFeed ? segments.slice(0, -1) : segments).join('/');
+    // An offer has no name, so a client signs its rid in lower case.
+    const link = type === 'offers' && !isFeed ? segments.at(-1)?.toLowerCase() : named;
     const payload = `${method.toLowerCase()}\n${type}\n${link}\n${this.#serverDate.toLowerCase()}\n\n`;
     const signature = createHmac('sha256', this.#key).update(payload).digest('base64');
     return {

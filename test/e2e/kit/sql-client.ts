@@ -35,7 +35,7 @@ export class SqlClient {
     const isFeed = parts.length % 2 === 1;
     const type = parts.at(isFeed ? -1 : -2) ?? '';
     const named = type === '_statements' ? [] : parts.slice(0, isFeed ? -1 : undefined);
-    const link = decodeURIComponent(named.join('/'));
+    const link = type === 'offers' && !isFeed ? parts[1].toLowerCase() : decodeURIComponent(named.join('/'));
     const date = new Date().toUTCString();
     const payload = `${method.toLowerCase()}\n${type}\n${link}\n${date.toLowerCase()}\n\n`;
     const secret = Buffer.from(asked.key ?? KEY, 'base64');

@@ -157,3 +157,16 @@ test('a first backup has a drop that the backup policy keeps, and a whole restor
   expect((await whole.ask('GET /overview')).json().containers).toMatchObject([{ container: 'other' }]);
   expect((await whole.ask('GET /backups')).json().takesRestores).toBe(false);
 });
+
+test('a restored container has its throughput buckets', async () => {
+  const { client, management } = await serve('--ephemeral', '--regions=A', '--apis=sql');
+  await client.makeContainer('d', 'c');
+  const offers = async () => (await client.ask('GET', '/offers')).json.Offers;
+  const [offer] = await offers();
+  const content = { ...offer.content, throughputBuckets: [{ id: 2, maxThroughputPercentage: 30 }] };
+  await client.ask('PUT', `/offers/${offer.id}`, { body: { ...offer, content } });
+  const [path, flags] = [folder(), ['--management', management]];
+  await run(backup, '--to', path, ...flags);
+  expect(await run(restore, 'd/c', '--as', 'copy', '--from', path, ...flags)).toMatchObject({ code: 0 });
+  expect(await offers()).toMatchObject([{ content }, { content }]);
+});
