@@ -325,7 +325,7 @@ describe('compiling regular expressions counts as work', () => {
     expect(await turnsOf('SELECT VALUE RegexMatch("", c.p) FROM c', items)).toBeLessThan(2);
   });
 
-  test('one pattern does not defer a condition, which a batch would have to refuse', () => {
+  test('one pattern does not defer a condition', () => {
     expect(matchesCondition('FROM c WHERE RegexMatch(c.t, "c{900}")', { t: 'c' }, NO_ENVIRONMENT)).toBe(
       false,
     );
@@ -334,9 +334,9 @@ describe('compiling regular expressions counts as work', () => {
   test.each([
     'RegexMatch(c.long, "^[a-z]{1,255}$")',
     'RegexMatch(c.short, "^[a-z]{1,200}$") AND RegexMatch(c.short, "^[a-y]{1,200}$")',
-  ])('%s is not deferred, on its first use or later', (where) => {
+  ])('%s is deferred on its first use only', (where) => {
     const item = { long: 'a'.repeat(40), short: 'a' };
     const holds = () => matchesCondition(`FROM c WHERE ${where}`, item, NO_ENVIRONMENT);
-    expect([holds(), holds()]).toEqual([true, true]);
+    expect([finish(holds() as Steps<boolean>), holds()]).toEqual([true, true]);
   });
 });
