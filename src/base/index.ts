@@ -51,7 +51,7 @@ export { Sieve, type SieveTerm, type TextSpan } from './fields/sieve.ts';
 export type { ValueInterval } from './fields/value-test.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';
 export { unixMsOfDay, writeDigits, writeIsoTime } from './iso-time.ts';
-export { isJsonObject, isNested, type Json, type JsonObject, stringifyJson } from './json.ts';
+export { isJsonObject, isNested, type Json, type JsonObject, NumberText, stringifyJson } from './json.ts';
 export {
   behindSpace,
   endOfDecodedString,

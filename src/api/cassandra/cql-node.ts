@@ -110,16 +110,17 @@ export class CqlNode implements Node, Clock {
     return new WorkBudget(this.#scheduler).finish(steps);
   }
 
-  *compile(text: string, keyspace: string | undefined): Steps<Plan> {
+  *compile(text: string, keyspace: string | undefined, isLenient = false): Steps<Plan> {
     const statement = yield* parseCql(text);
     const { catalog } = this;
     let plan = yield* compilePlan(statement, catalog, keyspace);
     // The schema may have changed between two steps.
     if (this.catalog.version !== catalog.version)
       plan = finish(compilePlan(statement, this.catalog, keyspace));
-    checkStrictly(this.context, 'cassandra', plan.table?.path, () =>
-      checkStrictStatement(statement, plan.table),
-    );
+    if (!isLenient)
+      checkStrictly(this.context, 'cassandra', plan.table?.path, () =>
+        checkStrictStatement(statement, plan.table),
+      );
     plan.source = { kind: statement.kind, text };
     return plan;
   }

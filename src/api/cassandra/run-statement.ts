@@ -33,7 +33,7 @@ function displayed(type: CqlType, value: Json | undefined): Json {
 /**
  * A stored item in the form of `SELECT JSON`, with only its own columns: static columns are in another item.
  */
-function storedRows(node: CqlNode, table: Table, text: string): Json[] {
+function storedRows(node: CqlNode, table: Table, { text, isTyped }: Statement): Json[] {
   const stored = parseItem(Buffer.from(text));
   const item = liveItem(table, stored, Math.floor(node.context.runtime.nowMs() / 1000));
   const isStatic = stored.id === STATIC_ID;
@@ -42,7 +42,7 @@ function storedRows(node: CqlNode, table: Table, text: string): Json[] {
   );
   if (item === undefined) return [];
   const values = columns.map(({ property }) => item[property] ?? null);
-  return [{ '[json]': toJsonObject(columns, values) }];
+  return [isTyped ? toJsonObject(columns, values, true) : { '[json]': toJsonObject(columns, values) }];
 }
 
 export async function runStatement(node: CqlNode, statement: Statement): Promise<StatementResult> {
@@ -50,7 +50,7 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
   try {
     if (isStored) {
       const table = node.catalog.table({ keyspace: database, name: container }, undefined);
-      return { rows: storedRows(node, table, text), charge: 0 };
+      return { rows: storedRows(node, table, statement), charge: 0 };
     }
     const session = {
       host: '',
@@ -68,7 +68,7 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
         statement,
         transfer,
       );
-    const plan = await node.inTurns(node.compile(text, session.keyspace));
+    const plan = await node.inTurns(node.compile(text, session.keyspace, statement.isLenient));
     if (plan.variables.length > 0) refuse('Bind markers need a driver');
     const { forwarder } = node.context;
     const subject = forwarder && subjectOf(forwarder, [{ plan }], plan.isLoggedBatch === true);
@@ -93,7 +93,11 @@ export async function runStatement(node: CqlNode, statement: Statement): Promise
     noteIfSlow(request, [plan], result);
     if (result.kind !== 'rows') return { rows: [], charge: request.charge };
     const rows = (result.rows as readonly Json[][]).map((row) =>
-      Object.fromEntries(result.columns.map(({ name, type }, index) => [name, displayed(type, row[index])])),
+      statement.isTyped
+        ? toJsonObject(result.columns, row, true)
+        : Object.fromEntries(
+            result.columns.map(({ name, type }, index) => [name, displayed(type, row[index])]),
+          ),
     );
     return { rows, charge: request.charge, continuation: result.pagingState?.toString('base64url') };
   } catch (error) {

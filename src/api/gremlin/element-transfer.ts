@@ -25,7 +25,7 @@ import {
   writeEach,
 } from '../protocol/index.ts';
 import { fail, GremlinError } from './errors.ts';
-import { itemOfRow, rowOfItem } from './graph/element-rows.ts';
+import { itemOfRow, parseRow, rowOfItem } from './graph/element-rows.ts';
 import { BIRTH, type ItemKey, isReborn, Layout } from './graph/layout.ts';
 import { elementKey, Vertex } from './language/values.ts';
 
@@ -167,7 +167,7 @@ export class ElementTransfer implements ItemTransfer {
   async #put(text: string, keepsExisting: boolean): Promise<RowOutcome> {
     const { engine, runtime } = this.#context;
     const layout = this.#layout;
-    const row = parseWithLongs(text);
+    const row = parseRow(text);
     if (!isJsonObject(row)) return fail('runtime', 'An element is a JSON object.');
     const item = itemOfRow(row, {
       layout,

@@ -1,4 +1,4 @@
-import { finish, type Json, type JsonObject, parseWithLongs } from '../../base/index.ts';
+import { finish, type Json, type JsonObject, parseWithLongs, type Steps } from '../../base/index.ts';
 import { withForwardableWrites } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import {
@@ -17,14 +17,18 @@ import { HopCache } from './graph/hop-cache.ts';
 import { Layout } from './graph/layout.ts';
 import { Locks } from './graph/locks.ts';
 import { ScanScheduler } from './graph/scan-scheduler.ts';
-import { checkValueSize, Edge, Vertex, weigh } from './language/values.ts';
+import { checkValueSize, Edge, type Value, Vertex, weigh } from './language/values.ts';
 import { type MemoryPool, TRAVERSER_BYTES } from './traversal/budget.ts';
 import { Execution } from './traversal/execution.ts';
-import { untypedSteps } from './wire/graphson-writer.ts';
+import { decodeBindings } from './wire/graphson-reader.ts';
+import { typedTextSteps, untypedSteps } from './wire/graphson-writer.ts';
 import { type ForwardedTraversal, serveForwarded } from './wire/requests.ts';
 import { Session } from './wire/session.ts';
 
 const PAGE_ROWS = 1_000;
+
+const rowSteps = ({ isTyped }: Statement, value: Value, layout: Layout): Steps<Json> =>
+  (isTyped ? typedTextSteps : untypedSteps)(value, layout);
 
 /**
  * Runs a script for `POST /_statements`. A later page runs the script again and skips the earlier rows, so a
@@ -35,12 +39,21 @@ async function runStatement(
   execution: Execution,
   statement: Statement,
 ): Promise<StatementResult> {
-  const { database, container, text, continuation = '0', isReadOnly = false } = statement;
+  const {
+    database,
+    container,
+    text,
+    continuation = '0',
+    isReadOnly = false,
+    isLenient,
+    bindings,
+  } = statement;
   if (!/^\d{1,15}$/.test(continuation)) throw new StatementError('The continuation is not valid.');
   const offset = Number(continuation);
   const grant = { path: { database, container }, isReadOnly: isReadOnly || offset > 0 };
   let forwarded: StatementResult | undefined;
-  const results = await execution.start({ gremlin: text }, grant, async () => {
+  const query = { gremlin: text, isLenient, ...(bindings && decodeBindings(bindings)) };
+  const results = await execution.start(query, grant, async () => {
     forwarded = await forwardStatement(context, {
       api: 'gremlin',
       statement,
@@ -60,7 +73,7 @@ async function runStatement(
       while (offset + rows.length < Math.min(seen, end)) {
         bytes += TRAVERSER_BYTES + weigh(value);
         checkValueSize(bytes);
-        rows.push(await execution.budget.finish(untypedSteps(value, layout)));
+        rows.push(await execution.budget.finish(rowSteps(statement, value, layout)));
       }
     }
     if (seen > end) return { rows, charge: execution.charge, continuation: String(end) };
@@ -69,7 +82,8 @@ async function runStatement(
 }
 
 /** Shows a stored item as a vertex or edge, with its `_etag` as a property. A tombstone gives no row. */
-function storedRows({ engine }: ApiContext, { database, container, text }: Statement): Json[] {
+function storedRows({ engine }: ApiContext, statement: Statement): Json[] {
+  const { database, container, text } = statement;
   const layout = new Layout(engine.resources.containerOf({ database, container }).definition.partitionKey);
   layout.systemProperties.add('_etag');
   const item = parseWithLongs(text) as JsonObject;
@@ -79,7 +93,7 @@ function storedRows({ engine }: ApiContext, { database, container, text }: State
   const element = item._isEdge
     ? new Edge(item, key, end(item._vertexId, item._vertexLabel), end(item._sink, item._sinkLabel))
     : new Vertex(item, key);
-  return [finish(untypedSteps(element, layout))];
+  return [finish(rowSteps(statement, element, layout))];
 }
 
 /** The Gremlin API of one region. */

@@ -6,6 +6,8 @@ import type { ScramChallenge } from './wire/scram.ts';
 export interface Client {
   /** Set by a copy: the throughput of a collection that its `create` makes, which has no field for one. */
   readonly throughput?: Throughput | undefined;
+  /** Set for a statement that `--strict` does not check. */
+  readonly isLenient?: boolean | undefined;
   readonly id: number;
   readonly host: string;
   readonly peer: string;

@@ -106,6 +106,7 @@ async function runInDatabase(
     .set('$readPreference', doc({ mode: 'nearest' }));
   const client: Client = {
     isVouchedFor: true,
+    isLenient: statement.isLenient,
     throughput,
     id: 0,
     host: 'localhost',

@@ -128,8 +128,12 @@ export interface Statement {
   readonly continuation?: string | undefined;
   /** The key is read-only, or the request asks only to read: a statement that writes must be refused. */
   readonly isReadOnly?: boolean;
-  /** MongoDB and Table only: each row is a JSON text that keeps the types and the order of its fields. */
+  /** Each row is a JSON text that keeps the types and the order of its fields. */
   readonly isTyped?: boolean;
+  /** A tool wrote the text, not an application, so it may use what Azure's language lacks. */
+  readonly isLenient?: boolean;
+  /** Gremlin only: the script's variables, as the text of a GraphSON map. */
+  readonly bindings?: string | undefined;
   /** The text is an item in stored form. The result is that item as this API presents it, if the API can. */
   readonly isStored?: boolean;
   /** Table only: the text is not a filter, but entities to write, or the throughput of a new table. */

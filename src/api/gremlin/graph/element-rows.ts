@@ -1,11 +1,19 @@
 /**
  * Vertices and edges as the rows of a file: `id`, `label`, an edge's ends, and `properties`. In a vertex, an
  * array holds the values of one key. A value with a number type or meta-properties is an object:
- * `{"value": 5, "type": "Int64", "properties": {…}}`.
+ * `{"value": 5, "type": "Int64", "properties": {…}}`. A number with a point or an exponent is a Double.
  */
-import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
+import {
+  convertNumbers,
+  isJsonObject,
+  type Json,
+  type JsonObject,
+  NumberText,
+  numberOfText,
+} from '../../../base/index.ts';
 import { splitPath } from '../../../resource/index.ts';
 import { fail } from '../errors.ts';
+import { numberType } from '../language/typed-number.ts';
 import { entriesOf, type Layout, RESERVED } from './layout.ts';
 import { isTagField, tagField } from './type-tags.ts';
 
@@ -47,6 +55,22 @@ export function rowOfItem(layout: Layout, item: JsonObject): JsonObject {
   return { ...head, properties: Object.fromEntries(properties) };
 }
 
+/** Parses a row for `itemOfRow`. A whole Double, such as `2.0`, stays a `NumberText`. */
+export function parseRow(text: string): Json {
+  return convertNumbers(JSON.parse(text) as Json, text, (literal) =>
+    /[.e]/i.test(literal) && numberType(Number(literal)) !== 'Double'
+      ? new NumberText(literal)
+      : numberOfText(literal),
+  );
+}
+
+/** The type tag that a value's spelling implies. */
+function impliedTag(value: Json | undefined): Json | undefined {
+  if (!Array.isArray(value)) return value instanceof NumberText ? 'Double' : undefined;
+  const tags = value.map((member) => impliedTag(member) ?? null);
+  return tags.some((tag) => tag !== null) ? tags : undefined;
+}
+
 export interface ItemOptions {
   readonly layout: Layout;
   readonly newId: () => string;
@@ -67,13 +91,13 @@ export function itemOfRow(row: JsonObject, { layout, newId, storesTypes }: ItemO
   const partsOf = (given: Json): JsonObject =>
     isJsonObject(given) && given.value !== undefined ? given : { value: given };
   const setPlain = (fields: JsonObject, name: string, given: Json): void => {
-    const { value = null, type } = partsOf(given);
+    const { value = null, type = impliedTag(value) } = partsOf(given);
     if (name === '__proto__' || isTagField(name)) fail('runtime', `'${name}' cannot be a property key.`);
     fields[name] = value;
     if (type !== undefined && storesTypes) fields[tagField(name)] = type;
   };
   const entryOf = (given: Json): JsonObject => {
-    const { value = null, type, properties: meta } = partsOf(given);
+    const { value = null, type = impliedTag(value), properties: meta } = partsOf(given);
     const _meta: JsonObject = {};
     for (const [name, one] of Object.entries(isJsonObject(meta) ? meta : {})) setPlain(_meta, name, one);
     const tag = type !== undefined && storesTypes && { _type: type };

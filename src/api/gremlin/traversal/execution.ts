@@ -58,6 +58,8 @@ export interface Query {
   readonly bindings?: ValueMap<Argument> | undefined;
   /** The vertices and edges among the arguments. They have only an id until `#attach` looks them up. */
   readonly references?: readonly Element[];
+  /** Set for a statement that may use the steps which Azure lacks. */
+  readonly isLenient?: boolean | undefined;
 }
 
 export interface Results {
@@ -220,7 +222,7 @@ export class Execution {
 
   /** Compiles every statement, runs all but the last, and returns the lazy results of the last. */
   async #attempt(
-    { gremlin, bindings, references = [] }: Query,
+    { gremlin, bindings, references = [], isLenient }: Query,
     grant: Grant,
     forward: Forward | undefined,
   ): Promise<Results | undefined> {
@@ -243,7 +245,8 @@ export class Execution {
     if (calls.length > SERVICE_LIMITS.steps)
       refuseIfStrict('compile', `A request may have ${SERVICE_LIMITS.steps} steps.`);
     if (calls.length > LIMITS.steps) fail('compile', `A request may have ${LIMITS.steps} steps.`);
-    checkStrictly(this.#context, 'gremlin', grant.path, () => calls.forEach(checkServiceSupport));
+    if (!isLenient)
+      checkStrictly(this.#context, 'gremlin', grant.path, () => calls.forEach(checkServiceSupport));
     if (this.takesFaults && this.#context.faults?.isActive) await this.#strike(statements, grant);
     const { path } = grant;
     const mayWrite = this.writes && !grant.isReadOnly;

@@ -20,9 +20,9 @@ import {
   token,
 } from '../language/syntax.ts';
 import { bigNumber, isTimeType, type NumberType, parseDecimal, typed } from '../language/typed-number.ts';
-import { setOf, type Value, ValueMap } from '../language/values.ts';
+import { type Element, setOf, type Value, ValueMap } from '../language/values.ts';
 import { LIMITS } from '../limits.ts';
-import { checkDepth, plain, type Request } from './format.ts';
+import { checkDepth, plain, Request } from './format.ts';
 import { parseTime } from './iso-times.ts';
 import { hasJavaClasses, withoutJavaClasses } from './java-classes.ts';
 import { countContainers, withoutArgs } from './json-outline.ts';
@@ -69,6 +69,14 @@ export function decodeGraphson(body: Buffer, request: Request): void {
   request.addContainers(countContainers(body));
   const read = new GraphsonReader(request).read(readEnvelope(body, request));
   request.args = read instanceof ValueMap ? read : fail('malformed', 'The args must be a map.');
+}
+
+/** Reads the bindings of a script from the text of a map. */
+export function decodeBindings(text: string): { bindings: ValueMap<Argument>; references: Element[] } {
+  const request = new Request();
+  decodeGraphson(Buffer.from(`{"requestId":"","op":"eval","args":${text}}`), request);
+  for (const [, value] of request.args.entries()) plain(value);
+  return { bindings: request.args, references: request.references };
 }
 
 /** Sets the request's id and operation, and returns its arguments as JSON. */

@@ -117,7 +117,7 @@ function typedNumber(number: AnyNumber): Json {
 }
 
 function typedWriter(
-  { layout, driver }: Page,
+  { layout, driver }: Pick<Page, 'layout' | 'driver'>,
   version: number,
   builder: JsonBuilder,
 ): (value: Value) => Json {
@@ -158,6 +158,15 @@ function typedWriter(
     return typed(value instanceof Edge ? 'Edge' : 'Vertex', withProperties(fields, value, layout, member));
   }
   return write;
+}
+
+/** A result as the text of GraphSON 2, with every type. */
+export function* typedTextSteps(value: Value, layout: Layout): Steps<string> {
+  const builder = new JsonBuilder();
+  const driver = { readsTrees: true, reads: () => true };
+  const json = typedWriter({ layout, driver }, 2, builder)(value);
+  yield* builder.fill();
+  return stringifyJson(json);
 }
 
 function* dataOf(page: Page, version: number): Steps<Json> {

@@ -119,7 +119,7 @@ export function isRefusedStrictly(operation: Operation, reason: string): boolean
 }
 
 export function checkStrict(operation: Operation): void {
-  if (!runsStrictChecks(operation.services)) return;
+  if (!runsStrictChecks(operation.services) || operation.client.isLenient) return;
   const feature = lackingFeature(operation.body);
   if (feature !== undefined && isRefusedStrictly(operation, `${feature} is not supported by Azure`))
     throw new MongoError(

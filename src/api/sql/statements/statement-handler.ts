@@ -120,15 +120,16 @@ function readStatement(api: string, bytes: Buffer, isKeyReadOnly: boolean): Stat
   }
   const isTyped = flag('typed');
   const write = field('write', '') || undefined;
-  if (isTyped && api !== 'mongo' && api !== 'table')
-    throw new StatementError("Only MongoDB and Table statements take 'typed'.");
+  const bindings = field('bindings', '') || undefined;
+  if (bindings !== undefined && api !== 'gremlin')
+    throw new StatementError("Only Gremlin statements take 'bindings'.");
   if (write !== undefined && api !== 'table') throw new StatementError("Only Table statements take 'write'.");
   const isStored = flag('stored');
   if (isStored && write !== undefined)
     throw new StatementError("A statement takes 'stored' or 'write', not both.");
   if (isStored && !isStoredItem(field('text')))
     throw new StatementError("With 'stored', the text must be an item with its 'id' and '_etag'.");
-  return { ...place, isStored, isTyped, write, text: field('text') };
+  return { ...place, isStored, isTyped, isLenient: flag('lenient'), bindings, write, text: field('text') };
 }
 
 function readTransfer(api: string, body: JsonObject, flag: (name: string) => boolean): Transfer {
