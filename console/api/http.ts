@@ -12,6 +12,8 @@ export class ApiError extends Error {
 
 export interface Reply<T> {
   readonly body: T;
+  /** The body as the server spelled it. */
+  readonly text: string;
   readonly headers: Headers;
 }
 
@@ -52,7 +54,7 @@ export async function send<T>(
     });
     clockOffsetMs = Date.parse(response.headers.get('date') ?? serverDate()) - Date.now();
     const text = await response.text();
-    if (response.ok) return { body: parseJson(text || 'null'), headers: response.headers };
+    if (response.ok) return { body: parseJson(text || 'null'), text, headers: response.headers };
     if (response.status !== 429 || attempt === THROTTLED_ATTEMPTS_MAX)
       throw Object.assign(new ApiError(), { status: response.status }, unwrap(text || response.statusText));
     await sleep(Number(response.headers.get('x-ms-retry-after-ms') ?? 1000));

@@ -1,7 +1,8 @@
 /** Point operations on items. */
 import { type RowOutcome, writeInBulk } from './bulk.ts';
 import { hasStatus, tolerate } from './http.ts';
-import { type Item, isItem } from './json.ts';
+import { type Item, isItem, parseItem, storedItem } from './json.ts';
+import { compact } from './json-text.ts';
 import { type HeaderMap, pathOf, sql } from './sql.ts';
 import type { Container } from './types.ts';
 
@@ -53,7 +54,7 @@ export function readItem(
   headers?: HeaderMap,
 ): Promise<Item | null> {
   return sql(region, 'GET', pathOf(container, 'docs', id), undefined, { ...keyHeader(key), ...headers }).then(
-    ({ body }) => body,
+    ({ text }) => storedItem(text),
     tolerate(404),
   );
 }
@@ -62,19 +63,20 @@ export function readItem(
 export async function saveItem(
   region: string,
   container: Keyed,
-  item: Item,
+  text: string,
   base?: Item | null,
 ): Promise<Item> {
+  const [item, body] = [parseItem(text), new Blob([compact(text)])];
   const headers = keyHeader(keyOf(container, base ?? item));
   const saving = base
-    ? sql(region, 'PUT', pathOf(container, 'docs', String(base.id)), item, { ...headers, ...ifMatch(base) })
-    : sql(region, 'POST', pathOf(container, 'docs'), item, headers);
-  return (await saving.catch(explainStale)).body;
+    ? sql(region, 'PUT', pathOf(container, 'docs', String(base.id)), body, { ...headers, ...ifMatch(base) })
+    : sql(region, 'POST', pathOf(container, 'docs'), body, headers);
+  return storedItem((await saving.catch(explainStale)).text);
 }
 
-export async function upsertItem(region: string, container: Keyed, item: Item): Promise<void> {
-  const headers = { ...keyHeader(keyOf(container, item)), 'x-ms-documentdb-is-upsert': 'true' };
-  await sql(region, 'POST', pathOf(container, 'docs'), item, headers);
+export async function upsertItem(region: string, container: Keyed, text: string): Promise<void> {
+  const headers = { ...keyHeader(keyOf(container, parseItem(text))), 'x-ms-documentdb-is-upsert': 'true' };
+  await sql(region, 'POST', pathOf(container, 'docs'), new Blob([compact(text)]), headers);
 }
 
 const BULK_HEADERS = {

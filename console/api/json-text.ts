@@ -29,6 +29,14 @@ export function indent(json: string): string {
     if (token === '{' && tokens[at + 4] === '}' && WRAPPER_NAME.test(next)) {
       text += `{ ${next}: ${tokens[at + 3]} }`;
       at += 4;
+    } else if (
+      token === '{' &&
+      next === '"@type"' &&
+      tokens[at + 5] === '"@value"' &&
+      tokens[at + 8] === '}'
+    ) {
+      text += `{ "@type": ${tokens[at + 3]}, "@value": ${tokens[at + 7]} }`;
+      at += 8;
     } else if (token === '{' || token === '[') {
       if (next === '}' || next === ']') text += token + tokens[++at];
       else {
@@ -47,4 +55,37 @@ export function indent(json: string): string {
 /** Puts valid JSON on one line. */
 export function compact(json: string): string {
   return tokensOf(json).join('');
+}
+
+/** The texts of a valid array's elements, or of an object's names and values in turn. */
+export function partsOf(json: string): string[] {
+  const parts: string[] = [];
+  let [part, depth] = ['', 0];
+  for (const token of tokensOf(json).slice(1, -1)) {
+    if (token === '{' || token === '[') depth++;
+    else if (token === '}' || token === ']') depth--;
+    if (depth > 0 || (token !== ',' && token !== ':')) part += token;
+    else {
+      parts.push(part);
+      part = '';
+    }
+  }
+  return part === '' ? parts : [...parts, part];
+}
+
+export type Member = [name: string, json: string];
+
+/** The members of a valid object, in their order. */
+export function membersOf(json: string): Member[] {
+  const parts = partsOf(json);
+  return parts.flatMap((name, at): Member[] => (at % 2 ? [] : [[JSON.parse(name), parts[at + 1] as string]]));
+}
+
+export function objectText(members: readonly Member[]): string {
+  return `{${members.map(([name, json]) => `${JSON.stringify(name)}:${json}`).join()}}`;
+}
+
+/** A valid object without the members of these names. */
+export function withoutMembers(json: string, names: readonly string[]): string {
+  return objectText(membersOf(json).filter(([name]) => !names.includes(name)));
 }

@@ -1,4 +1,4 @@
-import { indent } from './json-text.ts';
+import { indent, withoutMembers } from './json-text.ts';
 
 export type Item = Record<string, unknown>;
 
@@ -6,7 +6,7 @@ const { rawJSON, isRawJSON } = JSON as {
   rawJSON?(text: string): unknown;
   isRawJSON?(value: unknown): boolean;
 };
-const SYSTEM_PROPERTIES = new Set(['_rid', '_self', '_etag', '_ts', '_attachments']);
+const SYSTEM_PROPERTIES = ['_rid', '_self', '_etag', '_ts', '_attachments'];
 
 /**
  * Like JSON.parse, but numbers that a double would round keep their digits through JSON.stringify.
@@ -36,7 +36,7 @@ export function pretty(value: unknown): string {
 }
 
 export function withoutSystemProperties(item: Item): Item {
-  return Object.fromEntries(Object.entries(item).filter(([name]) => !SYSTEM_PROPERTIES.has(name)));
+  return Object.fromEntries(Object.entries(item).filter(([name]) => !SYSTEM_PROPERTIES.includes(name)));
 }
 
 /** A number that keeps these digits through JSON.stringify; a string where JSON has no such number. */
@@ -49,6 +49,8 @@ export function exactNumber(digits: string): unknown {
 interface Original {
   json: string;
   etag?: string;
+  /** Set for a NoSQL item, whose `json` lacks them. */
+  hasSystemProperties?: boolean;
 }
 
 const originals = new WeakMap<object, Original>();
@@ -59,6 +61,13 @@ export function standFor(fields: Item, original: Original): Item {
   return fields;
 }
 
+/** A NoSQL item that is edited and exported as it is spelled here. Typed clients tell 2.0 from 2. */
+export function storedItem(text: string): Item {
+  const item = parseItem(text);
+  const json = withoutMembers(text, SYSTEM_PROPERTIES);
+  return standFor(item, { json, etag: item._etag as string | undefined, hasSystemProperties: true });
+}
+
 export function etagOf(item: Item): string | undefined {
   return originals.has(item) ? originals.get(item)?.etag : (item._etag as string | undefined);
 }
@@ -66,7 +75,8 @@ export function etagOf(item: Item): string | undefined {
 /** A row's properties. Whole NoSQL items hide their system properties; a projection shows all that it names. */
 export function fieldsOf(row: unknown): Item {
   if (!isItem(row)) return { value: row };
-  return '_attachments' in row && !originals.has(row) ? withoutSystemProperties(row) : row;
+  const isWhole = originals.has(row) ? originals.get(row)?.hasSystemProperties : '_attachments' in row;
+  return isWhole ? withoutSystemProperties(row) : row;
 }
 
 /** A row on one line, as the user wrote it. */

@@ -17,6 +17,8 @@ export interface Page<Row = unknown> {
   charge: number;
   continuation?: string;
   headers?: Headers;
+  /** The body of a NoSQL page. */
+  text?: string;
 }
 
 let cachedKey: string | undefined;
@@ -94,13 +96,13 @@ export async function readPage<Row = Item>(
   for (;;) {
     const paging: HeaderMap = { ...options.headers, 'x-ms-max-item-count': String(size) };
     if (continuation) paging['x-ms-continuation'] = continuation;
-    const { body, headers } = await (query === undefined
+    const { body, text, headers } = await (query === undefined
       ? sql(region, 'GET', path, undefined, paging)
       : sql(region, 'POST', path, { query }, { ...paging, ...QUERY_HEADERS }));
     const rows: Row[] = Object.values(body).find(Array.isArray) ?? [];
     charge += Number(headers.get('x-ms-request-charge'));
     continuation = headers.get('x-ms-continuation') || undefined;
-    if (rows.length > 0 || continuation === undefined) return { rows, charge, continuation, headers };
+    if (rows.length > 0 || continuation === undefined) return { rows, charge, continuation, headers, text };
   }
 }
 
@@ -109,6 +111,8 @@ export interface StatementOptions {
   continuation?: string;
   readOnly?: boolean;
   typed?: boolean;
+  lenient?: boolean;
+  bindings?: string;
   stored?: boolean;
   write?: 'insert' | 'replace' | 'delete' | 'create';
 }

@@ -1,8 +1,8 @@
 /** The two versions of a conflict, read and written through the container's own API. */
 import { tolerate } from '../api/http.ts';
 import { keyHeader, keyOf } from '../api/items.ts';
-import { type Item, itemText, jsonOf, parseItem, pretty } from '../api/json.ts';
-import { indent } from '../api/json-text.ts';
+import { type Item, itemText, jsonOf, parseItem } from '../api/json.ts';
+import { indent, membersOf, objectText } from '../api/json-text.ts';
 import { pathOf, sql } from '../api/sql.ts';
 import type { Api } from '../api/types.ts';
 import type { ItemSource } from '../explorer/item-source.ts';
@@ -42,15 +42,14 @@ export async function decodeVersions(source: ItemSource, conflict: Conflict): Pr
 /** The winner's text, with the fields that only the loser has. */
 export function draftMerge(api: Api, { winner, loser }: Versions): string {
   if (!winner || !loser) return itemText(winner ?? loser);
-  const [kept, lost] = [parseItem(jsonOf(winner)), parseItem(jsonOf(loser))];
-  if (api === 'gremlin')
-    return pretty({ ...kept, properties: { ...(lost.properties as Item), ...(kept.properties as Item) } });
   // A Table property's annotation belongs to its value.
   const ownerOf = (name: string) => (api === 'table' ? name.replace(/@odata\.type$/, '') : name);
-  const added = Object.entries(lost)
-    .filter(([name]) => !Object.hasOwn(kept, ownerOf(name)))
-    .map(([name, value]) => `,${JSON.stringify(name)}:${JSON.stringify(value)}`);
-  return indent(`${jsonOf(winner).slice(0, -1)}${added.join('')}}`);
+  const merged = (kept: string, lost: string, nested?: string): string => {
+    const [own, others] = [new Map(membersOf(kept)), new Map(membersOf(lost))];
+    if (nested) own.set(nested, merged(own.get(nested) ?? '{}', others.get(nested) ?? '{}'));
+    return objectText([...own, ...[...others].filter(([name]) => !own.has(ownerOf(name)))]);
+  };
+  return indent(merged(jsonOf(winner), jsonOf(loser), api === 'gremlin' ? 'properties' : undefined));
 }
 
 /**

@@ -42,7 +42,7 @@ async function loadInto(region: string, api: Api): Promise<void> {
     const { kind, radius, moons } = facts;
     switch (api) {
       case 'sql':
-        await upsertItem(region, { ...name, partitionKey: ['/kind'] }, { id, ...facts });
+        await upsertItem(region, { ...name, partitionKey: ['/kind'] }, JSON.stringify({ id, ...facts }));
         break;
       case 'mongo':
         await run(JSON.stringify({ insert: name.container, documents: [{ _id: id, ...facts }] }));

@@ -62,7 +62,7 @@ async function createSeat(region: string): Promise<void> {
   // Earlier tours have left their seats.
   for (let row = 1; ; row++) {
     seat = { id: `seat-${row}A`, status: 'free' };
-    if (await saveItem(region, SEATS, seat).catch(tolerate(409))) return;
+    if (await saveItem(region, SEATS, JSON.stringify(seat)).catch(tolerate(409))) return;
   }
 }
 
@@ -97,8 +97,12 @@ function stepsFor(near: string, far: string) {
       async run() {
         // The user may have healed the fault meanwhile.
         await isolate(far);
-        await upsertItem(near, SEATS, { ...seat, status: 'booked', soldIn: near, price: 120 });
-        await upsertItem(far, SEATS, { ...seat, status: 'booked', soldIn: far, price: 135 });
+        await upsertItem(
+          near,
+          SEATS,
+          JSON.stringify({ ...seat, status: 'booked', soldIn: near, price: 120 }),
+        );
+        await upsertItem(far, SEATS, JSON.stringify({ ...seat, status: 'booked', soldIn: far, price: 135 }));
         showSeat();
       },
     },

@@ -1,57 +1,78 @@
 /**
  * Vertices and edges, through Gremlin. The editor shows `id`, `label`, an edge's ends, and `properties`.
- * In a vertex's `properties`, an array holds the several values of one key.
+ * In a vertex's `properties`, an array holds the several values of one key. Values are GraphSON, except that
+ * an Int32 is a bare number. They go back to the server as bindings, because some types have no literal.
  */
 import { type Scope, STALE_MESSAGE, segmentsOf } from '../api/items.ts';
 import { etagOf, type Item, isItem, jsonOf, parseItem, parseJson, pretty, standFor } from '../api/json.ts';
 import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
 import { type ItemSource, keyPathsOf } from './item-source.ts';
+import { originsOf } from './list-origins.ts';
 
 type Element = { id: string; label: string; outV?: string; inV?: string; properties: Item };
+/** One value of a key, with its meta-properties. */
 type Entry = { value: unknown; properties?: Item };
+type Wrapped<Value> = { '@value': Value };
 
 const WITH_ETAGS = "g.withStrategies(ProjectionStrategy.build().IncludeSystemProperties('_etag').create())";
 const MEMBERS = ['id', 'label', 'outV', 'inV', 'properties'];
 
-/** A vertex's values with their meta-properties, which the editor does not show. */
-const vertexEntries = new WeakMap<Item, Map<string, Entry[]>>();
+/** The entries of an element by key. The editor does not show their meta-properties. */
+const storedEntries = new WeakMap<Item, Map<string, Entry[]>>();
 
-/** The arguments that give `property()` the meta-properties of one value. */
-function metaOf(item: Item | undefined, name: string, at: number): string {
-  const meta = (item && vertexEntries.get(item)?.get(name)?.[at]?.properties) ?? {};
-  return Object.entries(meta)
-    .flat()
-    .map((one) => `,${literal(one)}`)
-    .join('');
+/** Replaces each GraphSON wrapper whose type passes the test by its value. */
+function unwrapped(value: unknown, isBare: (type: unknown) => boolean = () => true): unknown {
+  if (Array.isArray(value)) return value.map((member) => unwrapped(member, isBare));
+  if (!isItem(value)) return value;
+  if ('@type' in value) return isBare(value['@type']) ? value['@value'] : value;
+  return Object.fromEntries(Object.entries(value).map(([name, member]) => [name, unwrapped(member, isBare)]));
+}
+
+/** A value of the editor as GraphSON. As in a script, a point or an exponent makes a bare number a Double. */
+function graphsonOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(graphsonOf);
+  if (isItem(value)) {
+    if ('@type' in value) return { '@type': value['@type'], '@value': value['@value'] };
+    throw new Error('A property holds strings, booleans, numbers, values with a "@type", or lists of them.');
+  }
+  const digits = JSON.stringify(value);
+  if (!/^-?\d/.test(digits)) return value;
+  if (/[.e]/i.test(digits)) return { '@type': 'g:Double', '@value': value };
+  return BigInt.asIntN(64, BigInt(digits)) === BigInt(digits)
+    ? value
+    : { '@type': 'gx:BigInteger', '@value': value };
 }
 
 function literal(value: unknown): string {
   if (typeof value === 'string') return `'${JSON.stringify(value).slice(1, -1).replaceAll("'", "\\'")}'`;
-  if (isItem(value)) throw new Error('A property holds strings, numbers, booleans or lists of them.');
-  return Array.isArray(value) ? `[${value.map(literal).join()}]` : JSON.stringify(value ?? null);
+  return JSON.stringify(value ?? null);
 }
 
 function itemOf(row: unknown): Item {
-  const { id, label, outV, inV, properties = {} } = row as Element;
-  const valueIn = (entries: Entry[]) => {
-    const values = entries.map(({ value }) => value);
-    return values.length === 1 && !Array.isArray(values[0]) ? values[0] : values;
+  const { id, label, outV, inV, properties = {} } = parseJson<Wrapped<Element>>(String(row), true)['@value'];
+  const entries = Object.entries(properties).map(([key, given]): [string, Entry[]] => [
+    key,
+    ([given].flat() as Wrapped<Entry>[]).map(({ '@value': entry }) => ({
+      value: unwrapped(entry.value, (type) => type === 'g:Int32'),
+      properties: entry.properties,
+    })),
+  ]);
+  const valueIn = (list: Entry[]) => {
+    const values = list.map(({ value }) => value);
+    return outV !== undefined || (values.length === 1 && !Array.isArray(values[0])) ? values[0] : values;
   };
-  const entries = outV === undefined ? (Object.entries(properties) as [string, Entry[]][]) : undefined;
-  const { _etag, ...own } = entries
-    ? Object.fromEntries(entries.map(([key, list]) => [key, valueIn(list)]))
-    : properties;
+  const { _etag, ...own } = Object.fromEntries(entries.map(([key, list]) => [key, valueIn(list)]));
   const head = outV === undefined ? { id, label } : { id, label, outV, inV };
   const item = standFor(
-    { ...head, ...own, ...head },
+    { ...head, ...(unwrapped(own) as Item), ...head },
     { json: JSON.stringify({ ...head, properties: own }), etag: String(_etag) },
   );
-  vertexEntries.set(item, new Map(entries));
+  storedEntries.set(item, new Map(entries));
   return item;
 }
 
 function parseElement(text: string): Element {
-  const element = { properties: {}, ...parseItem(text) } as Element;
+  const element = { properties: {}, ...parseItem(text, true) } as Element;
   const unknown = Object.keys(element).find((name) => !MEMBERS.includes(name));
   if (unknown !== undefined)
     throw new Error(`An element has no member "${unknown}". Put it in "properties".`);
@@ -66,10 +87,29 @@ function parseElement(text: string): Element {
   return element;
 }
 
+/** A key's values in the editor, with the meta-properties of the `old` values from which they came. */
+function entriesOf({ outV, properties }: Element, name: string, old: Entry[] = []): Entry[] {
+  const given = properties[name] ?? null;
+  const values = given === null ? [] : outV === undefined && Array.isArray(given) ? given : [given];
+  const origins = originsOf(
+    old.map(({ value }) => value),
+    values,
+  );
+  return values.map((value, at) => ({ value, properties: old[origins[at] ?? -1]?.properties }));
+}
+
+/** Steps, and the values of their variables. */
+interface Script {
+  steps: string;
+  bindings?: string;
+}
+
 /** Writes the traversals of one graph. `keyNames` are the properties of its partition key. */
 function traversalsOf(keyNames: string[]) {
   const keyOf = ({ id, outV, properties }: Element) =>
-    outV === undefined ? [id, ...keyNames.map((name) => properties[name] ?? null)] : [id, { outV }];
+    outV === undefined
+      ? [id, ...keyNames.map((name) => unwrapped(properties[name] ?? null))]
+      : [id, { outV }];
   const find = ([id, ...rest]: unknown[]) => {
     if (isItem(rest[0])) return `V(${literal(rest[0].outV)}).outE().hasId(${literal(id)})`;
     const conditions = keyNames.map((name, at) =>
@@ -77,28 +117,43 @@ function traversalsOf(keyNames: string[]) {
     );
     return `V(${literal(id)})${conditions.join('')}`;
   };
-  const set = ({ outV, properties }: Element, names: string[], version?: Item) =>
-    names
-      .flatMap((name) => {
-        const value = properties[name] ?? null;
-        const values = outV === undefined && Array.isArray(value) ? value : [value];
-        if (value === null || values.length === 0) return `.sideEffect(properties(${literal(name)}).drop())`;
-        const cardinality = (at: number) =>
-          outV === undefined && !keyNames.includes(name) ? (at ? 'list,' : 'single,') : '';
-        return values.map(
-          (one, at) =>
-            `.property(${cardinality(at)}${literal(name)},${literal(one)}${metaOf(version, name, at)})`,
-        );
-      })
-      .join('');
-  const add = (element: Element, version?: Item) => {
+  /**
+   * Gives the keys `names` the values of `element`, with the meta-properties of `version`. Only consecutive
+   * `property()` steps make one write, so a key is removed by null. A list that has only grown since `base`
+   * is appended to, which keeps the ids of its values.
+   */
+  const set = (element: Element, names: string[], version?: Item, base?: Item): Script => {
+    const bindings: Item = {};
+    let count = 0;
+    const bind = (value: unknown) => {
+      bindings[`v${++count}`] = graphsonOf(value);
+      return `v${count}`;
+    };
+    const steps = names.flatMap((name) => {
+      const entries = entriesOf(element, name, version && storedEntries.get(version)?.get(name));
+      if (entries.length === 0) return `.property(${literal(name)},null)`;
+      const old = (base && storedEntries.get(base)?.get(name)) ?? [];
+      const hasGrown = old.every((one, at) => JSON.stringify(one) === JSON.stringify(entries[at]));
+      const hasCardinality = element.outV === undefined && !keyNames.includes(name);
+      return entries
+        .map(({ value, properties = {} }, at) => {
+          const meta = Object.entries(properties).map(([key, one]) => `,${literal(key)},${bind(one)}`);
+          const cardinality = hasCardinality ? (at > 0 ? 'list,' : 'single,') : '';
+          return `.property(${cardinality}${literal(name)},${bind(value)}${meta.join('')})`;
+        })
+        .slice(hasGrown ? old.length : 0);
+    });
+    return { steps: steps.join(''), bindings: JSON.stringify(bindings) };
+  };
+  const add = (element: Element, version?: Item): Script => {
     const { id, label, outV, inV, properties } = element;
     const start =
       outV === undefined
         ? `addV(${literal(label)})`
         : `V(${literal(outV)}).addE(${literal(label)}).to(V(${literal(inV)}))`;
-    const names = Object.keys(properties).filter((name) => properties[name] !== null);
-    return `${start}.property('id',${literal(id)})${set(element, names, version)}`;
+    const names = Object.keys(properties).filter((name) => entriesOf(element, name).length > 0);
+    const { steps, bindings } = set(element, names, version);
+    return { steps: `${start}.property('id',${literal(id)})${steps}`, bindings };
   };
   return { keyOf, find, set, add };
 }
@@ -110,15 +165,19 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     .flatMap((path) => (path.length === 1 && !MEMBERS.includes(path.join()) ? path : []));
   const { keyOf, find, set, add } = traversalsOf(keyNames);
   const run = async (region: string, steps: string, options?: StatementOptions): Promise<Page<Item>> => {
-    const page = await runStatement(region, 'gremlin', scope, `${WITH_ETAGS}.${steps}`, options);
+    const page = await runStatement(region, 'gremlin', scope, `${WITH_ETAGS}.${steps}`, {
+      ...options,
+      typed: true,
+    });
     return { ...page, rows: page.rows.map(itemOf) };
   };
   const count = async (region: string, text: string, options?: StatementOptions) =>
     Number((await runStatement(region, 'gremlin', scope, `${text}.count()`, options)).rows[0]);
   const matching = (filter: string) => (isEdges ? 'E()' : 'V()') + filter.trim().replace(/^\.?(?=.)/s, '.');
-  const writeIfCurrent = async (base: Item, steps: string) => {
+  const writeIfCurrent = async (base: Item, { steps, bindings }: Script) => {
     const current = `${WITH_ETAGS}.${find(keyOf(parseElement(jsonOf(base))))}.has('_etag',${literal(etagOf(base))})`;
-    if ((await count(scope.writer, current + steps)) === 0) throw new Error(STALE_MESSAGE);
+    if ((await count(scope.writer, current + steps, { bindings, lenient: true })) === 0)
+      throw new Error(STALE_MESSAGE);
   };
   /** With a `version`, writes all properties, and takes their meta-properties from it. */
   const update = (element: Element, base: Item, version?: Item) => {
@@ -136,18 +195,11 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     const changed = names.filter(
       (name) => JSON.stringify(old.properties[name]) !== JSON.stringify(element.properties[name]),
     );
-    const withMeta = changed.find((name) =>
-      vertexEntries
-        .get(base)
-        ?.get(name)
-        ?.some((one) => one.properties),
-    );
-    if (withMeta !== undefined)
-      throw new Error(`"${withMeta}" has meta-properties. Change it in the Query tab.`);
-    return writeIfCurrent(base, set(element, changed));
+    return writeIfCurrent(base, set(element, changed, base, base));
   };
+  const create = ({ steps, bindings }: Script) => run(scope.writer, steps, { bindings });
   const save = async (element: Element, base?: Item, version?: Item) => {
-    await (base ? update(element, base, version) : run(scope.writer, add(element, version)));
+    await (base ? update(element, base, version) : create(add(element, version)));
     const [saved] = (await run(scope.writer, find(keyOf(element)))).rows;
     if (saved === undefined) throw new Error('The element, or the vertex at "outV", does not exist.');
     return saved;
@@ -171,9 +223,12 @@ export function graphElements(scope: Scope, isEdges: boolean): ItemSource {
     save: (text, base) => save(parseElement(text), base),
     restore: (version, base) => save(parseElement(jsonOf(version)), base, version),
     async decode(stored) {
-      const { rows } = await runStatement(scope.reader, 'gremlin', scope, stored, { stored: true });
+      const { rows } = await runStatement(scope.reader, 'gremlin', scope, stored, {
+        stored: true,
+        typed: true,
+      });
       return rows.map(itemOf)[0] ?? null;
     },
-    remove: (item) => writeIfCurrent(item, '.sideEffect(drop())'),
+    remove: (item) => writeIfCurrent(item, { steps: '.sideEffect(drop())' }),
   };
 }

@@ -3,7 +3,7 @@ import { etagOf, type Item, itemText } from '../api/json.ts';
 import { askToDelete } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { Button, Card, Empty, Loaded } from '../ui/parts.tsx';
-import { route, setParams, useLoad } from '../ui/state.ts';
+import { route, setParams, useLoad, useSingleRun } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
 import { formatTime, isSameAddress } from './item-list.ts';
 import type { ItemAddress, ItemSource } from './item-source.ts';
@@ -74,11 +74,13 @@ export function ItemEditor({
   }, []);
   const isDirty = text !== savedText;
   useUnsaved(isDirty, 'id', 'key', 'view', 'elements');
-  const save = () =>
+  const save = useSingleRun(() =>
     perform(`Save in ${scope.writer}`, async () => {
-      const saved = await source.save(text, base);
+      const sent = (!base && source.settle?.(text)) || text;
+      setDraft((draft) => (draft.text === text ? { ...draft, text: sent } : draft));
+      const saved = await source.save(sent, base);
       const savedText = itemText(saved);
-      setDraft((draft) => ({ base: saved, savedText, text: draft.text === text ? savedText : draft.text }));
+      setDraft((draft) => ({ base: saved, savedText, text: draft.text === sent ? savedText : draft.text }));
       onChange(base, saved);
       const { params } = route.value;
       const isOpen = base ? isSameAddress(params, source.addressOf(base)) : params.view === 'new';
@@ -86,7 +88,8 @@ export function ItemEditor({
       if (!isOpen || isSameAddress(params, source.addressOf(saved))) return;
       releaseDrafts();
       setParams({ ...source.addressOf(saved), view: undefined });
-    });
+    }),
+  );
   const remove = (current: Item) =>
     askToDelete(`the item ${source.addressOf(current).id}`, deletionText(source), async () => {
       await source.remove(current);
@@ -95,6 +98,7 @@ export function ItemEditor({
       closeItem();
     });
   const etag = base && etagOf(base);
+  const remark = useLoad(async () => base && source.remark?.(base), [base]);
   return (
     <Card
       title={base ? source.addressOf(base).id : 'New item'}
@@ -129,6 +133,7 @@ export function ItemEditor({
       {scope.api === 'sql' && base && (
         <small class="muted">Last changed {formatTime(Number(base._ts))}</small>
       )}
+      {remark.data && <small class="muted">{remark.data}</small>}
       {etag !== undefined && <small class="muted grow">ETag {etag}</small>}
     </Card>
   );

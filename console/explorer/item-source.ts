@@ -1,5 +1,6 @@
 import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItem } from '../api/items.ts';
-import { type Item, parseItem, pretty } from '../api/json.ts';
+import { type Item, parseItem, pretty, storedItem } from '../api/json.ts';
+import { membersOf, partsOf } from '../api/json-text.ts';
 import { type Page, pathOf, readPage } from '../api/sql.ts';
 
 /** Identifies an item in the page's address. `key` is a JSON array. */
@@ -29,6 +30,10 @@ export interface ItemSource {
   count?(filter: string): Promise<number | undefined>;
   /** Null if the region does not have the item. */
   read(region: string, address: ItemAddress): Promise<Item | null>;
+  /** What the editor says of an item besides its text. */
+  remark?(item: Item): Promise<string | undefined>;
+  /** A new item's text with all that a save would choose, so that saving it twice cannot make two items. */
+  settle?(text: string): string;
   /** Replaces `base` if it is still current; without a base, creates the item. */
   save(text: string, base?: Item): Promise<Item>;
   /** A version from the conflicts feed, which has the stored form. Null if the API shows no item for it. */
@@ -102,14 +107,15 @@ export function sqlItems(scope: Scope): ItemSource {
     addressOf: (item) => ({ id: String(item.id), key: keyOf(scope, item) }),
     idFilter: (id) => `c.id = ${JSON.stringify(id)}`,
     canSort: true,
-    list(filter, continuation, size, sort) {
+    async list(filter, continuation, size, sort) {
       const order = sort && `ORDER BY c[${JSON.stringify(sort.column)}]${sort.isDescending ? ' DESC' : ''}`;
       const condition = order && conditionOf(filter);
-      return query(
+      const { text = '{}', ...page } = await query(
         `SELECT * FROM c ${condition === undefined ? clausesOf(filter) : `${condition} ${order}`}`,
         continuation,
         size,
       );
+      return { ...page, rows: partsOf(new Map(membersOf(text)).get('Documents') ?? '[]').map(storedItem) };
     },
     async count(filter) {
       const condition = conditionOf(filter);
@@ -118,13 +124,13 @@ export function sqlItems(scope: Scope): ItemSource {
         : (await query<number>(`SELECT VALUE COUNT(1) FROM c ${condition}`)).rows[0];
     },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
-    save: (text, base) => saveItem(scope.writer, scope, parseItem(text), base),
+    save: (text, base) => saveItem(scope.writer, scope, text, base),
     async replaceHidden(text, hidden) {
       const item = parseItem(text);
       const [given, own] = [item, hidden].map((one) => JSON.stringify([one.id, keyOf(scope, one)]));
-      await (given === own ? upsertItem : saveItem)(scope.writer, scope, item);
+      await (given === own ? upsertItem : saveItem)(scope.writer, scope, text);
     },
-    decode: async (stored) => parseItem(stored),
+    decode: async (stored) => storedItem(stored),
     remove: (item) => deleteItem(scope.writer, scope, item),
   };
 }

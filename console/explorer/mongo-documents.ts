@@ -1,6 +1,7 @@
 /** MongoDB documents, as Extended JSON. Commands are built as text, which keeps types and field order. */
 import { type Scope, STALE_MESSAGE } from '../api/items.ts';
 import { exactNumber, type Item, isItem, jsonOf, parseItem, parseJson, standFor } from '../api/json.ts';
+import { indent } from '../api/json-text.ts';
 import { newObjectId, toExtendedJson } from '../api/mongo-syntax.ts';
 import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
 import type { ContainerName } from '../api/types.ts';
@@ -93,6 +94,13 @@ async function shardKeyOf(scope: Scope): Promise<string | undefined> {
   return Object.keys(described.rows[0]?.shardKeyDefinition ?? {})[0];
 }
 
+const idTextOf = ({ _id }: Item) => (typeof _id === 'string' && _id) || JSON.stringify(_id);
+
+function valuesAt(paths: readonly string[], document: Item): unknown[] {
+  const child = (parent: unknown, field: string) => (isItem(parent) ? parent[field] : undefined);
+  return paths.map((path) => path.split('.').reduce(child, document) ?? null);
+}
+
 function equalitiesOf(fields: readonly string[], key: unknown[]): string {
   return fields
     .map((field, at) => `${JSON.stringify(field)}:{"$eq":${JSON.stringify(key[at] ?? null)}}`)
@@ -110,11 +118,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
   const write = async (command: string) => (await runCommand(scope.writer, scope, command)).rows[0]?.n;
   const shardKey = await shardKeyOf(scope);
   const keyFields = [...new Set(['_id', shardKey ?? '_id'])];
-  const keyIn = (json: string) => {
-    const document = parseItem(json);
-    const child = (parent: unknown, field: string) => (isItem(parent) ? parent[field] : undefined);
-    return keyFields.map((path) => path.split('.').reduce(child, document) ?? null);
-  };
+  const keyIn = (json: string) => valuesAt(keyFields, parseItem(json));
   const match = (key: unknown[]) => equalitiesOf(keyFields, key);
   const find = (region: string, filter: string, continuation?: string, size = PAGE_SIZE, sort = {}) =>
     runCommand(
@@ -125,11 +129,18 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
     );
   const read = async (region: string, key: unknown[]) =>
     (await find(region, `{${match(key)}}`)).rows[0] ?? null;
+  const equalTo = (json: string) => `{${match(keyIn(json))},"$expr":{"$eq":["$$ROOT",{"$literal":${json}}]}}`;
+  /** An earlier attempt whose reply was lost may have stored this very document. */
+  const insert = (json: string) =>
+    write(`{"insert":${name},"documents":[${json}]}`).catch(async (error: Error) => {
+      if (!error.message.includes('E11000') || (await find(scope.writer, equalTo(json))).rows.length === 0)
+        throw error;
+    });
   /** Writes if the whole document is unchanged. The server's atomic comparison takes 5 and 5.0 as equal; the read does not. */
   const writeIfCurrent = async (base: Item, command: (condition: string) => string) => {
     const json = jsonOf(base);
     const key = keyIn(json);
-    const condition = `"q":{${match(key)},"$expr":{"$eq":["$$ROOT",{"$literal":${json}}]}},"collation":{"locale":"simple"}`;
+    const condition = `"q":${equalTo(json)},"collation":{"locale":"simple"}`;
     const isCurrent = jsonOf(await read(scope.writer, key)) === json;
     if (!isCurrent || (await write(command(condition))) !== 1) throw new Error(STALE_MESSAGE);
   };
@@ -139,10 +150,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
     exampleFilter: '{price: {$gt: 10}}',
     keyFields: keyFields.map((path) => path.split('.')[0] ?? path),
     keyText: shardKey === undefined ? 'unsharded' : `shard key ${shardKey}`,
-    addressOf: (item) => ({
-      id: (typeof item._id === 'string' && item._id) || JSON.stringify(item._id),
-      key: JSON.stringify(keyIn(jsonOf(item))),
-    }),
+    addressOf: (item) => ({ id: idTextOf(item), key: JSON.stringify(keyIn(jsonOf(item))) }),
     idFilter,
     canSort: true,
     list: async (filter, continuation, size, sort) =>
@@ -159,6 +167,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
         (await runCommand(scope.reader, scope, `{"count":${name},"query":${filterOf(filter)}}`)).rows[0]?.n,
       ),
     read: (region, { key }) => read(region, parseJson(key)),
+    settle: (text) => indent(documentOf(text)),
     async save(text, base) {
       const json = documentOf(text, base && keyIn(jsonOf(base))[0]);
       if (base)
@@ -166,7 +175,7 @@ export async function mongoDocuments(scope: Scope): Promise<ItemSource> {
           base,
           (condition) => `{"update":${name},"updates":[{${condition},"u":${json}}]}`,
         );
-      else await write(`{"insert":${name},"documents":[${json}]}`);
+      else await insert(json);
       const saved = await read(scope.writer, keyIn(json));
       if (saved === null) throw new Error('The document was saved, and has since been deleted.');
       return saved;

@@ -6,7 +6,7 @@ import { pathOf, readPage, sql } from '../api/sql.ts';
 import { ask, askToDelete } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { Button, Card, Loaded, Scroll, Select } from '../ui/parts.tsx';
-import { href, route, setParams, useLoad, useStore } from '../ui/state.ts';
+import { href, route, setParams, useLoad, useSingleRun, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
 import { releaseDrafts, useUnsaved } from './unsaved.ts';
 
@@ -99,7 +99,7 @@ function ScriptEditor({ scope, kind, script }: { scope: Scope; kind: Kind; scrip
   const [result, setResult] = useState('');
   const change = (name: string) => (value: unknown) => setDraft((old) => ({ ...old, [name]: value }));
   const path = pathOf(scope, kind, draft.id);
-  const save = () =>
+  const save = useSingleRun(() =>
     perform('Save the script', async () => {
       const saving = script
         ? sql(scope.writer, 'PUT', path, draft, ifMatch(draft))
@@ -108,7 +108,8 @@ function ScriptEditor({ scope, kind, script }: { scope: Scope; kind: Kind; scrip
       setSaved(draft);
       releaseDrafts();
       setParams({ script: draft.id });
-    });
+    }),
+  );
   const remove = () =>
     askToDelete(`the script ${draft.id}`, 'Requests that name it will fail.', () =>
       sql(scope.writer, 'DELETE', path),

@@ -7,9 +7,10 @@ import { HomeCard } from '../map/homes.tsx';
 import { ask } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { formatNumber } from '../ui/format.ts';
-import { Button, Card, Loaded } from '../ui/parts.tsx';
+import { Button, Card, Loaded, Problem } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import { askToDeleteContainer } from './catalog-actions.ts';
+import { editPolicies, policiesOf } from './policy-edit.ts';
 import { TimeToLive } from './time-to-live.tsx';
 import { askToDiscard, useUnsaved } from './unsaved.ts';
 
@@ -55,28 +56,39 @@ export function SettingsTab({ scope, topology }: { scope: Scope; topology: Topol
   );
 }
 
+/** @throws Error for a setting that the server would drop. */
+function askToSavePolicies(scope: Scope, base: Item, edited: Item, onSaved: () => void): void {
+  const { definition, changed, omitted } = editPolicies(base, edited);
+  const changes = changed.length > 0 ? `This changes ${changed.join(', ')}.` : 'This changes nothing.';
+  ask({
+    title: 'Save the policies?',
+    action: 'Save',
+    text: `${changes} A shorter time to live deletes older items. A changed indexing policy rebuilds the index.`,
+    notes:
+      omitted.length > 0
+        ? [`What the text omits stays as it is: ${omitted.join(', ')}. To remove a setting, make it null.`]
+        : [],
+    run: () => sql(scope.writer, 'PUT', pathOf(scope), definition, ifMatch(base)).then(onSaved, explainStale),
+  });
+}
+
 function Policies({ scope, definition, onReload }: { scope: Scope; definition: Item; onReload: () => void }) {
   // Until the first edit the text follows the server. From then on, the ETag check uses the edited version.
   const [draft, setDraft] = useState<{ base: Item; text: string }>();
   const base = draft?.base ?? definition;
-  const { id, partitionKey, ...rest } = base;
-  const savedText = pretty(
-    Object.fromEntries(Object.entries(rest).filter(([name]) => !name.startsWith('_'))),
-  );
+  const savedText = pretty(policiesOf(base));
   const text = draft?.text ?? savedText;
   const setText = (value: string) => setDraft(value === savedText ? undefined : { base, text: value });
   useUnsaved(draft !== undefined);
-  const save = () =>
-    ask({
-      title: 'Save the policies?',
-      action: 'Save',
-      text: 'A shorter time to live deletes older items. A changed indexing policy rebuilds the index.',
-      run: () =>
-        sql(scope.writer, 'PUT', pathOf(scope), { ...parseItem(text), id, partitionKey }, ifMatch(base)).then(
-          onReload,
-          explainStale,
-        ),
-    });
+  const [error, setError] = useState<Error>();
+  const save = () => {
+    try {
+      askToSavePolicies(scope, base, parseItem(text), onReload);
+      setError(undefined);
+    } catch (refusal) {
+      setError(refusal as Error);
+    }
+  };
   return (
     <Card
       title="Policies"
@@ -90,6 +102,7 @@ function Policies({ scope, definition, onReload }: { scope: Scope; definition: I
       }
     >
       <p class="muted">Indexing and more. Conflict resolution and unique keys are fixed.</p>
+      <Problem error={error} />
       <Editor label="Policies" language="json" value={text} onChange={setText} onSubmit={save} />
     </Card>
   );

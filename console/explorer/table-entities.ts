@@ -10,7 +10,7 @@ import {
   pretty,
   standFor,
 } from '../api/json.ts';
-import { compact } from '../api/json-text.ts';
+import { compact, withoutMembers } from '../api/json-text.ts';
 import { type Page, runStatement, type StatementOptions } from '../api/sql.ts';
 import type { ContainerName } from '../api/types.ts';
 import type { ItemSource } from './item-source.ts';
@@ -21,13 +21,14 @@ const TEMPLATE = { PartitionKey: '', RowKey: '', [`amount${ANNOTATION}`]: 'Edm.I
 function entityOf(text: string): Item {
   const { 'odata.etag': etag, ...entity } = parseItem(text);
   const { Timestamp, ...written } = entity;
+  const json = withoutMembers(text, ['odata.etag', 'Timestamp']);
   const fields = Object.entries({ ...written, Timestamp })
     .filter(([name]) => !name.endsWith(ANNOTATION))
     .map(([name, value]) => [
       name,
       entity[name + ANNOTATION] === 'Edm.Int64' ? exactNumber(String(value)) : value,
     ]);
-  return standFor(Object.fromEntries(fields), { json: JSON.stringify(written), etag: String(etag) });
+  return standFor(Object.fromEntries(fields), { json, etag: String(etag) });
 }
 
 export async function runOnTable(

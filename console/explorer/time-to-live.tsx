@@ -7,7 +7,7 @@ import { formatCount } from '../ui/format.ts';
 import { Button, Card, Loaded } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import { cqlName } from './catalog-actions.ts';
-import { cqlText } from './cql-rows.ts';
+import { cqlText } from './cql-cells.ts';
 import { listIndexes, runCommand } from './mongo-documents.ts';
 
 /** `seconds` is -1 if only items with a `ttl` of their own expire, and undefined if none do. */
@@ -29,20 +29,20 @@ async function readSqlSetting(scope: Scope): Promise<Setting> {
 }
 
 async function readMongoSetting(scope: Scope): Promise<Setting> {
-  const index = (await listIndexes(scope)).find(
-    (one) => '_ts' in (one.key as Item) && 'expireAfterSeconds' in one,
-  );
-  const run = (command: object) => runCommand(scope.writer, scope, command);
+  const indexes = (await listIndexes(scope)).filter((one) => Object.keys(one.key as Item).join() === '_ts');
+  const index = indexes.find((one) => 'expireAfterSeconds' in one);
+  const name = (index ?? indexes[0])?.name;
+  const { container } = scope;
+  // One command makes each change, so that a refusal leaves the old time. Azure lacks `collMod`.
+  const run = (command: object) => runCommand(scope.writer, scope, command, { lenient: true });
   return {
     seconds: index?.expireAfterSeconds as number | undefined,
     async write(expireAfterSeconds) {
-      const name = index?.name ?? '_ts_1';
-      // Azure, and so `--strict`, has no `collMod`.
-      if (index) await run({ dropIndexes: scope.container, index: name });
-      if (expireAfterSeconds === undefined) return undefined;
+      if (expireAfterSeconds === undefined) return index && run({ dropIndexes: container, index: name });
+      if (name !== undefined) return run({ collMod: container, index: { name, expireAfterSeconds } });
       return run({
-        createIndexes: scope.container,
-        indexes: [{ key: { _ts: 1 }, name, expireAfterSeconds }],
+        createIndexes: container,
+        indexes: [{ key: { _ts: 1 }, name: '_ts_1', expireAfterSeconds }],
       });
     },
   };

@@ -90,7 +90,7 @@ async function* itemPages({ source, filter }: Items, isCsv: boolean): Pages {
     const values = (members.outV === undefined ? keyFields : ['id', 'outV']).map(
       (name) => members[name] ?? Object(properties)[name],
     );
-    return JSON.stringify(values.map((value) => (isItem(value) ? value.value : value)));
+    return JSON.stringify(values.map((value) => (isItem(value) ? (value.value ?? value['@value']) : value)));
   };
   const wanted = new Set<string>();
   for await (const items of listed) for (const item of items) wanted.add(identityOf(jsonOf(item)));

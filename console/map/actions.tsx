@@ -144,6 +144,7 @@ export function Priority({ name, topology: { account, regions } }: { name: strin
       <Button
         kind="quiet"
         label={title}
+        movesRows
         disabled={!other || Math.min(place, priority) < firstMovable || roleIn(other) !== roleIn(name)}
         onClick={() => perform(title, run)}
       >

@@ -85,6 +85,7 @@ function ruleRow({ id, match = {}, effect = '', ms, count, probability = 0, hits
     hits === count ? <Badge>Used up</Badge> : <Badge tone="warn">Active</Badge>,
     <Button
       label={`Remove ${id}`}
+      movesRows
       onClick={() => perform('Remove the rule', () => manage('DELETE', `faults/${id}`))}
     >
       Remove

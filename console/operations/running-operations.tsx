@@ -1,3 +1,4 @@
+import { useRef } from 'preact/hooks';
 import { manage } from '../api/http.ts';
 import { API_NAMES, type Api, type ContainerName } from '../api/types.ts';
 import { formatMs } from '../ui/format.ts';
@@ -17,19 +18,20 @@ interface Operation extends ContainerName {
 
 const POLL_MS = 1000;
 
-function rowOf({
-  id,
-  region,
-  api,
-  database,
-  container,
-  operation,
-  shape,
-  durationMs,
-  cancellable,
-}: Operation) {
+/** After a cancellation, the rows stay for this long. A finger, unlike a pointer, does not hover. */
+const STEADY_MS = 3000;
+
+function rowOf(
+  { id, region, api, database, container, operation, shape, durationMs, cancellable }: Operation,
+  isRunning: boolean,
+  onCancel: () => void,
+) {
   const place = [database, container].filter(Boolean).join('/');
   const title = `Cancel the ${operation} on ${place}`;
+  const cancel = () => {
+    onCancel();
+    return perform(title, () => manage('DELETE', `running/${id}`));
+  };
   return [
     formatMs(durationMs),
     region,
@@ -40,23 +42,36 @@ function rowOf({
     <code key="shape" class="wrapping wide">
       {shape}
     </code>,
-    cancellable ? (
-      <Button key={id} label={title} onClick={() => perform(title, () => manage('DELETE', `running/${id}`))}>
+    isRunning && cancellable ? (
+      <Button key={id} label={title} onClick={cancel}>
         Cancel
       </Button>
     ) : (
-      <span class="muted">Cannot be cancelled</span>
+      <span class="muted">{isRunning ? 'Cannot be cancelled' : 'Ended'}</span>
     ),
   ];
 }
 
+/** While the user aims at a row, the rows keep their places, and those that have ended stay. */
+function useSteadyRows(running: Operation[]) {
+  const state = useRef({ rows: running, isHovered: false, steadyUntilMs: 0 }).current;
+  const kept = state.isHovered || Date.now() < state.steadyUntilMs ? state.rows : [];
+  state.rows = [...new Map([...kept, ...running].map((one) => [one.id, one])).values()];
+  return {
+    rows: state.rows,
+    hover: (isHovered: boolean) => Object.assign(state, { isHovered }),
+    hold: () => Object.assign(state, { steadyUntilMs: Date.now() + STEADY_MS }),
+  };
+}
+
 export function RunningOperations() {
   const loading = useLoad(() => manage<{ operations: Operation[] }>('GET', 'running'), [], POLL_MS);
+  const { rows, hover, hold } = useSteadyRows(loading.data?.operations ?? []);
   return (
     <Card title="Running operations">
       <Loaded from={loading}>
         {({ operations }) =>
-          operations.length === 0 ? (
+          rows.length === 0 ? (
             <Empty
               title="Nothing is running"
               text="Queries, commands and traversals appear here until they end."
@@ -66,10 +81,12 @@ export function RunningOperations() {
               <p class="muted">
                 The client of a cancelled operation gets an error. What it has written stays.
               </p>
-              <Table
-                head={['Running for', 'Region', 'Operation', 'Container', 'Shape', 'Action']}
-                rows={operations.map(rowOf)}
-              />
+              <div onPointerEnter={() => hover(true)} onPointerLeave={() => hover(false)}>
+                <Table
+                  head={['Running for', 'Region', 'Operation', 'Container', 'Shape', 'Action']}
+                  rows={rows.map((one) => rowOf(one, operations.includes(one), hold))}
+                />
+              </div>
             </>
           )
         }

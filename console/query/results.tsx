@@ -8,10 +8,10 @@ import { Grid } from '../explorer/grid.tsx';
 import type { ItemAddress, ItemSource } from '../explorer/item-source.ts';
 import { formatCount, formatNumber } from '../ui/format.ts';
 import { Button, Card, Empty, Scroll, Tabs } from '../ui/parts.tsx';
-import { setParams } from '../ui/state.ts';
+import { setParams, useLoad } from '../ui/state.ts';
 import { elementsIn, Graph } from './graph.tsx';
 import { MongoPlan, Plan } from './plan.tsx';
-import { fetchPage } from './statements.ts';
+import { fetchPage, readsOwnItems } from './statements.ts';
 import type { Result } from './use-query.ts';
 
 interface Props {
@@ -95,10 +95,23 @@ export function Results({ result, source, onMore }: Props & { onMore: () => Prom
   );
 }
 
-/** Where the Items tab has the row, if the row has an item's key. */
-function addressOf({ result: { language, scope }, source }: Props, row: unknown): ItemAddress | undefined {
-  const hasKey = isItem(row) && source?.keyFields.every((name) => name in row);
-  return hasKey && language === scope.api && language !== 'gremlin' ? source?.addressOf(row) : undefined;
+/**
+ * Where the Items tab has the row. A join, a group or an alias can give a row the key of an unrelated item,
+ * so the item with that key must have all of the row's values.
+ */
+async function addressOf({ result, source }: Props, row: unknown): Promise<ItemAddress | undefined> {
+  if (!isItem(row) || !source?.keyFields.every((name) => name in row) || !readsOwnItems(result))
+    return undefined;
+  const address = source.addressOf(row);
+  const item = await source.read(source.scope.reader, address);
+  const isPartOf = (whole: unknown, part: unknown): boolean =>
+    isItem(whole) && isItem(part)
+      ? Object.keys(part).every((name) => isPartOf(whole[name], part[name]))
+      : JSON.stringify(whole) === JSON.stringify(part);
+  // The item may have changed since the query, but it has kept its resource id.
+  return item && ((row._rid !== undefined && row._rid === item._rid) || isPartOf(item, row))
+    ? address
+    : undefined;
 }
 
 function Rows({
@@ -108,8 +121,11 @@ function Rows({
   ...props
 }: Props & { rows: unknown[]; records: Item[]; columns: string[] }) {
   const [current, setCurrent] = useState(-1);
+  const { data: address } = useLoad(
+    () => addressOf(props, rows[current]),
+    [current, props.source === undefined],
+  );
   if (rows.length === 0) return <Empty title="The statement returned no rows" />;
-  const address = addressOf(props, rows[current]);
   const actions = (
     <>
       {address && (

@@ -5,6 +5,7 @@ import { shellCommand } from '../api/mongo-shell.ts';
 import { toExtendedJson } from '../api/mongo-syntax.ts';
 import { type Page, pathOf, readPage, runStatement } from '../api/sql.ts';
 import { cqlName } from '../explorer/catalog-actions.ts';
+import { runCql } from '../explorer/cql-rows.ts';
 import { filterOf, runCommand } from '../explorer/mongo-documents.ts';
 import { runOnTable } from '../explorer/table-entities.ts';
 
@@ -54,6 +55,20 @@ export function readCommandOf({ scope, text }: Statement): string {
     : `{"find":${name},"filter":${filterOf(json)},"batchSize":100}`;
 }
 
+const NAME = String.raw`("(?:[^"]|"")+"|\w+)`;
+const CQL_SOURCE = new RegExp(String.raw`\bfrom\s*(?:${NAME}\s*\.\s*)?${NAME}`, 'i');
+
+/** Whether the statement reads the open container, in the language of the container's own API. */
+export function readsOwnItems(statement: Statement): boolean {
+  const { scope, language, text } = statement;
+  if (language !== scope.api || language === 'gremlin') return false;
+  if (language === 'mongo') return Object.values(JSON.parse(readCommandOf(statement)))[0] === scope.container;
+  if (language !== 'cassandra') return true;
+  const [, keyspace, table = ''] = CQL_SOURCE.exec(text) ?? [];
+  const is = (name: string, wanted: string) => name === cqlName(wanted) || name.toLowerCase() === wanted;
+  return is(table, scope.container) && (keyspace === undefined || is(keyspace, scope.database));
+}
+
 /** Until the user has confirmed a write, the server runs the statement read-only, and so decides what is one. */
 export async function fetchPage(statement: Statement, continuation?: string): Promise<Page> {
   const { scope, language, text, mayWrite } = statement;
@@ -68,6 +83,8 @@ export async function fetchPage(statement: Statement, continuation?: string): Pr
       return runCommand(region, scope, readCommandOf(statement), options);
     case 'command':
       return runCommand(region, scope, shellCommand(text) ?? toExtendedJson(text), options);
+    case 'cassandra':
+      return runCql(region, scope, text, options);
     case 'table':
       return runOnTable(region, scope, text, options);
     default:

@@ -16,6 +16,13 @@ export function actionsOn(current: () => Page) {
     await current().keyboard.insertText(text);
   }
 
+  /** An editor draws only the lines in view, so this copies its text. */
+  async function textOf(name: string): Promise<string> {
+    await current().getByRole('textbox', { name, exact: true }).press('ControlOrMeta+a');
+    await current().keyboard.press('ControlOrMeta+c');
+    return current().evaluate(() => navigator.clipboard.readText());
+  }
+
   async function fill(fields: Fields = {}) {
     for (const [label, value] of Object.entries(fields)) {
       const field = current().locator('dialog').getByLabel(label).first();
@@ -41,5 +48,5 @@ export function actionsOn(current: () => Page) {
     await confirm(fields);
   }
 
-  return { click, see, type, fill, submit, confirm, act };
+  return { click, see, type, textOf, fill, submit, confirm, act };
 }

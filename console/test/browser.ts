@@ -47,6 +47,16 @@ export async function screenshot(page: Page, name: string): Promise<void> {
   await page.screenshot({ path: join(folder, `${name}.png`), fullPage: name !== 'map' });
 }
 
+/** Checks the screen on a desktop and on a phone. */
+export async function inspectBothWidths(page: Page, name: string): Promise<void> {
+  const before = page.viewportSize();
+  for (const width of [390, 1440]) {
+    await page.setViewportSize({ width, height: 900 });
+    await inspect(page, `${name}-${width}`);
+  }
+  await page.setViewportSize(before);
+}
+
 /** Checks the screen for accessibility, horizontal overflow and injected markup. */
 export async function inspect(page: Page, name: string): Promise<void> {
   await screenshot(page, name);

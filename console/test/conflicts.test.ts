@@ -58,7 +58,7 @@ const APIS = {
     read: (id) => ({
       text: `g.V('${id}').properties().order().by(key).by(value).project('k','v','m').by(key).by(value).by(valueMap())`,
     }),
-    shown: `"big": ${LONG}3`,
+    shown: `"@value": ${LONG}3`,
     added: '"only3"',
   },
 };

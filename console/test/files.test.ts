@@ -4,7 +4,7 @@ import { start } from '../../dist/cli/library.js';
 import { keyHeader, SqlClient } from '../../test/e2e/kit/sql-client.ts';
 import { largestDocument } from '../../test/kit/large-documents.ts';
 import { actionsOn } from './actions.ts';
-import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
+import { inspect, inspectBothWidths, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const problems: string[] = [];
 const [browser, server] = await Promise.all([launchBrowser(), start({ regions: ['West US'] })]);
@@ -171,7 +171,24 @@ test('a running traversal is listed, and can be cancelled', async () => {
   await inspect(page, 'running');
   await click('Cancel the traversal on gremlin/things');
   expect((await reply).message).toContain('cancelled');
+  await page.mouse.move(0, 0);
   await see('Nothing is running');
+});
+
+test('two clicks on Cancel end one operation', async () => {
+  await visit('operations', { tab: 'running' });
+  const replies = [1, 2].map(() => say('gremlin', { text: 'g.inject(1).repeat(identity()).until(is(0))' }));
+  const buttons = page.getByRole('button', { name: /^Cancel the/ });
+  await buttons.nth(1).waitFor();
+  const { x, y } = await buttons.first().boundingBox();
+  await page.mouse.click(x + 10, y + 10);
+  await see(/^Ended$/);
+  await page.mouse.click(x + 10, y + 10);
+  await buttons.hover();
+  expect((await (await fetch(`${server.management}running`)).json()).operations).toHaveLength(1);
+  await inspectBothWidths(page, 'cancelled');
+  await buttons.click();
+  await Promise.all(replies);
 });
 
 test('an archive of mongodump is uploaded whole, or one collection of it, after a preview', async () => {

@@ -9,15 +9,17 @@ interface ButtonProps {
   kind?: 'primary' | 'danger' | 'quiet';
   label?: string;
   disabled?: boolean;
+  /** Its action moves the rows of its table, so the second half of a double click would hit another row. */
+  movesRows?: boolean;
   onClick: () => unknown;
   children: Children;
 }
 
 /** Ignores further clicks until the promise that `onClick` returns has settled. */
-export function Button({ kind, label, disabled, onClick, children }: ButtonProps) {
+export function Button({ kind, label, disabled, movesRows, onClick, children }: ButtonProps) {
   const [isBusy, setBusy] = useState(false);
-  const click = () => {
-    const work = isBusy ? undefined : onClick();
+  const click = ({ detail: clickCount }: MouseEvent) => {
+    const work = isBusy || (movesRows && clickCount > 1) ? undefined : onClick();
     if (!(work instanceof Promise)) return;
     setBusy(true);
     void work.finally(() => setBusy(false));

@@ -1,5 +1,5 @@
 /** Shared values, loading, and the page's address. */
-import { useEffect, useLayoutEffect, useMemo, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 /** A value that several components show. */
 export class Store<T> {
@@ -24,6 +24,17 @@ export function useStore<T>(store: Store<T>): T {
     return () => void store.listeners.delete(listener);
   }, [store]);
   return store.value;
+}
+
+/** Wraps an action that several controls start. While it runs, a further start only waits for it. */
+export function useSingleRun(action: () => Promise<void>): () => Promise<void> {
+  const running = useRef<Promise<void> | undefined>(undefined);
+  return () => {
+    running.current ??= action().finally(() => {
+      running.current = undefined;
+    });
+    return running.current;
+  };
 }
 
 const changeCount = new Store(0);
