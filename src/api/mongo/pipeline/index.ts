@@ -22,7 +22,6 @@ export {
   MemoryMeter,
   type MergeRules,
   type PipelineContext,
-  readMatching,
   type Source,
   type Target,
 } from './stage.ts';

@@ -57,10 +57,13 @@ export interface MergeRules {
   readonly context: PipelineContext;
   /** Whether it matches by `_id`, so that results with different ones are independent. */
   readonly isById: boolean;
-  /** The filter for the stored document that a result matches; undefined if the result has no `_id` yet. */
-  filterOf(result: Doc): Doc | undefined;
-  /** The document to store in place of `stored`, or undefined to leave it unchanged. */
-  whenMatched(stored: Doc, result: Doc): Doc | undefined;
+  /** The paths by which it matches. */
+  readonly on: readonly (readonly string[])[];
+  /** The filter for the stored document that a result matches. The result has an `_id` if `isById`. */
+  filterOf(result: Doc): Doc;
+  readonly whenMatched: 'merge' | 'replace' | 'keepExisting' | 'fail' | Value[];
+  /** For a pipeline of `whenMatched`. */
+  variablesOf(result: Doc): Context['variables'];
   readonly whenNotMatched: 'insert' | 'discard' | 'fail';
 }
 
@@ -242,10 +245,4 @@ export function targetOf(spec: MaybeValue, name: string): Target {
   const code = name === '$out' ? 14 : 9;
   const collection = needString(coll, name, code) || fail('InvalidNamespace', `${name} names no collection`);
   return db === undefined ? { collection } : { database: needString(db, name, code), collection };
-}
-
-/** Exactly the documents of a collection that match a filter. */
-export function readMatching(target: Target, filter: Doc, context: PipelineContext): Batches {
-  const source = context.open(target, context);
-  return source.run([...source.stages, doc({ $match: filter })], context.variables);
 }

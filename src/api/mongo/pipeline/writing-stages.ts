@@ -1,28 +1,15 @@
 import {
-  compareValues,
   type Doc,
   doc,
   fail,
   isDoc,
   isNullish,
-  MongoError,
   show,
   unsupported,
-  type Value,
   valueAtPath,
   withPath,
 } from '../bson/index.ts';
-import {
-  type Context,
-  compileLet,
-  entryOf,
-  fieldPath,
-  type Named,
-  needDoc,
-  needString,
-  optionsOf,
-} from '../expression/index.ts';
-import { compileReshapes } from '../projection/index.ts';
+import { compileLet, fieldPath, type Named, needDoc, needString, optionsOf } from '../expression/index.ts';
 import { Spool } from './spool.ts';
 import {
   batched,
@@ -33,53 +20,25 @@ import {
   targetOf,
 } from './stage.ts';
 
-/**
- * Implements `whenMatched`: the document to store in place of `stored`, or undefined to leave it unchanged.
- */
-type Resolution = (stored: Doc, result: Doc, on: readonly string[][]) => Doc | undefined;
-
-const RESOLUTIONS: Readonly<Record<string, Resolution>> = {
-  merge: (stored, result) => new Map([...stored, ...result]),
-  replace: (_, result) => result,
-  keepExisting: () => undefined,
-  fail(stored, _, on) {
-    const keyPattern = new Map(on.map((parts) => [parts.join('.'), 1]));
-    const keyValue = new Map(on.map((parts) => [parts.join('.'), valueAtPath(stored, parts) ?? null]));
-    const message = `E11000 duplicate key error: $merge matched { _id: ${show(stored.get('_id'))} }`;
-    throw new MongoError('DuplicateKey', message, doc({ keyPattern, keyValue }));
-  },
-};
-
-function resolutionOf({ whenMatched = 'merge', let: declared }: Named, context: Context): Resolution {
-  if (Array.isArray(whenMatched)) {
-    const variablesOf = compileLet(declared, context);
-    return (stored, result) =>
-      compileReshapes(whenMatched, { ...context, variables: variablesOf(result).set('new', result) })(stored);
-  }
+function whenMatchedOf({ whenMatched = 'merge', let: declared }: Named): MergeRules['whenMatched'] {
+  if (Array.isArray(whenMatched)) return whenMatched;
   if (declared !== undefined) fail(51199, "$merge takes 'let' only if 'whenMatched' is a pipeline");
+  const given = needString(whenMatched, 'whenMatched', 51191);
   return (
-    entryOf(RESOLUTIONS, needString(whenMatched, 'whenMatched', 51191)) ??
+    (['merge', 'replace', 'keepExisting', 'fail'] as const).find((mode) => mode === given) ??
     fail('BadValue', `${show(whenMatched)} is not a valid value of 'whenMatched'`)
   );
 }
 
-function mergeFilter(result: Doc, paths: string[][]): Doc | undefined {
+function mergeFilter(result: Doc, paths: string[][]): Doc {
   const filter = doc();
   for (const parts of paths) {
     const [path, value] = [parts.join('.'), valueAtPath(result, parts)];
-    if (path === '_id' && value === undefined) return undefined;
     if ((isNullish(value) && path !== '_id') || Array.isArray(value))
       fail(51132, `$merge: the 'on' field '${path}' cannot be missing, null or an array`);
     filter.set(path, doc({ $eq: value }));
   }
   return filter;
-}
-
-function keepingId(stored: Doc, resolved: Doc | undefined): Doc | undefined {
-  const id = stored.get('_id') as Value;
-  if (resolved?.has('_id') && compareValues(resolved.get('_id'), id) !== 0)
-    fail('ImmutableField', "$merge would modify the immutable field '_id'");
-  return resolved && new Map([['_id', id], ...resolved]);
 }
 
 const merge: StageBuilder = (spec, context, { name }) => {
@@ -94,7 +53,8 @@ const merge: StageBuilder = (spec, context, { name }) => {
   if (paths.length === 0) fail(51187, "'on' of $merge must name at least one field");
   if (!['insert', 'discard', 'fail'].includes(whenNotMatched as string))
     fail('BadValue', `${show(whenNotMatched)} is not a valid value of 'whenNotMatched'`);
-  const resolve = resolutionOf(options, context);
+  const whenMatched = whenMatchedOf(options);
+  const declaredOf = compileLet(options.let, context);
   if (!context.merge) throw unsupported('$merge in this command');
   if (
     context.canMergeOn?.(
@@ -106,8 +66,10 @@ const merge: StageBuilder = (spec, context, { name }) => {
   const rules: MergeRules = {
     context,
     isById: paths.some((parts) => parts.join('.') === '_id'),
+    on: paths,
     filterOf: (result) => mergeFilter(result, paths),
-    whenMatched: (stored, result) => keepingId(stored, resolve(stored, result, paths)),
+    whenMatched,
+    variablesOf: (result) => declaredOf(result).set('new', result),
     whenNotMatched: whenNotMatched as MergeRules['whenNotMatched'],
   };
   return blocking(context, async (input) => {

@@ -3,5 +3,5 @@
 export { compileSearchKeys, compileStoredFilter } from '../match/index.ts';
 export { descriptionSteps } from './description.ts';
 export { decodeForUpdate, PartialDocument } from './partial-document.ts';
-export { compileUpdate, equalitiesOf, type Updater } from './updater.ts';
+export { compileReplacement, compileUpdate, equalitiesOf, type Updater } from './updater.ts';
 export { openMongoWorkspace } from './workspace.ts';

@@ -211,32 +211,39 @@ function wholeUpdater(
 
 /** Compiles a document of operators, a replacement or a pipeline. */
 export function compileUpdate(update: Doc | Value[], context: Context, options: UpdateOptions = {}): Updater {
-  const { arrayFilters = [], keepsEmptyTimestamps } = options;
-  const filters = compileArrayFilters(arrayFilters, context);
+  const filters = compileArrayFilters(options.arrayFilters ?? [], context);
   if (Array.isArray(update)) {
     if (filters.size > 0)
       fail('FailedToParse', 'arrayFilters may not be specified for pipeline-style updates');
     return wholeUpdater(update, context, (recording) => compileReshapes(update, recording));
   }
-  if (!isOperatorDoc(update)) {
-    const replacing = wholeUpdater(
-      update,
-      context,
-      () => () =>
-        keepsEmptyTimestamps || !context.newTimestamp
-          ? update
-          : withTimestamps(update, () => resumably('timestamp', context.newTimestamp as () => Timestamp)),
-    );
-    return {
-      ...replacing,
-      paths: isHeavy(update) ? undefined : [],
-      apply(original) {
-        for (const name of update.keys()) checkTopLevelName(name);
-        return replacing.apply(original);
-      },
-    };
-  }
-  return operatorUpdater(update, context, filters, options);
+  return isOperatorDoc(update)
+    ? operatorUpdater(update, context, filters, options)
+    : compileReplacement(update, context, options);
+}
+
+/** Compiles a document as a replacement, whatever the names of its fields. */
+export function compileReplacement(
+  update: Doc,
+  context: Context,
+  { keepsEmptyTimestamps }: UpdateOptions = {},
+): Updater {
+  const replacing = wholeUpdater(
+    update,
+    context,
+    () => () =>
+      keepsEmptyTimestamps || !context.newTimestamp
+        ? update
+        : withTimestamps(update, () => resumably('timestamp', context.newTimestamp as () => Timestamp)),
+  );
+  return {
+    ...replacing,
+    paths: isHeavy(update) ? undefined : [],
+    apply(original) {
+      for (const name of update.keys()) checkTopLevelName(name);
+      return replacing.apply(original);
+    },
+  };
 }
 
 /** The paths that valid operators read or change. */

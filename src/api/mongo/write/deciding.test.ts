@@ -88,6 +88,7 @@ test.each([
   ['plain', update({ _id: 1 }, [READ]), 'pipeline'],
   ['plain', update({ _id: 1 }, { $set: { 'a.$[e]': 1 } }, { arrayFilters: [{ e: 0 }] }), 'arrayFilters'],
   ['plain', merge({ whenMatched: [READ] }), 'pipeline'],
+  ['plain', merge({ whenMatched: 'keepExisting' }), '$setOnInsert'],
   ['plain', upsert({ _id: 1 }, { $set: {}, $setOnInsert: { n: 1 } }), '$setOnInsert'],
   ['plain', upsert({ _id: 1 }, { $set: { updatedAt: 1 }, $setOnInsert: { by: 1 } }), '$setOnInsert'],
   ['plain', upsert({}, INC), 'no single'],

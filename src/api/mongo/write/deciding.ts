@@ -111,7 +111,9 @@ export function reasonOfFindAndModify(command: Doc, target: Target): string | un
 
 function reasonOfMerge(stage: MaybeValue, target: Target): string | undefined {
   if (stage === undefined) return undefined;
-  if (isDoc(stage) && Array.isArray(stage.get('whenMatched'))) return READS;
+  const whenMatched = isDoc(stage) ? stage.get('whenMatched') : undefined;
+  if (Array.isArray(whenMatched)) return READS;
+  if (whenMatched === 'keepExisting') return FIRST_ONLY;
   return claimsValues(target) ? UNIQUE : undefined;
 }
 

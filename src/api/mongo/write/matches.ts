@@ -2,7 +2,7 @@
 
 import { RequestSteps } from '../../protocol/index.ts';
 import { CODES, type Doc, MongoError, Regex } from '../bson/index.ts';
-import type { Collection, DocumentKey } from '../catalog/collection.ts';
+import type { Collection, DocumentKey, Namespace } from '../catalog/collection.ts';
 import { filterFields } from '../query/covered-fields.ts';
 import { sliced } from '../query/light-batches.ts';
 import { ordered } from '../query/ordering.ts';
@@ -30,6 +30,8 @@ export interface Selection {
   readonly retry?: RetryableStatement | undefined;
   /** The dotted paths that the caller or its retry reads of `WriteOutcome`'s documents. By default, none. */
   readonly returned?: readonly string[] | 'all';
+  /** Where an upsert inserts. By default, in the collection of the command. */
+  readonly namespace?: Namespace;
   /** For an upsert that runs beside others of its batch. */
   readonly turn?: InsertTurn | undefined;
   readonly search?: JointSearch | undefined;
@@ -216,7 +218,7 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
     if (isAbsent && query.collection) await selection.retry?.requireFirstAttempt(query.collection);
     throw error;
   }
-  const collection = await catalog.ensure(operation.namespace);
+  const collection = await catalog.ensure(selection.namespace ?? operation.namespace);
   try {
     const described = operation.evaluator.runAtOnce(
       (filter) => upsertOperators(operation, filter, collection, updater, after),
