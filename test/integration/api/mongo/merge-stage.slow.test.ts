@@ -61,6 +61,15 @@ describe.each([[[1]], [[1, 2, 3]]])('with the ids %j', (ids) => {
     expect((await settled()).map(Object.keys)).toEqual(ids.map(() => ['_id', 'm', 'a', 'z']));
   });
 
+  test.each([['replace'], ['fail'], [[{ $unset: 'n' }]]])(
+    'an empty timestamp gets a time under %j',
+    async (whenMatched) => {
+      const { merge, settled } = await target([]);
+      await merge('A', { at: { $timestamp: { t: 0, i: 0 } } }, { whenMatched });
+      expect((await settled()).map(({ at }) => at.$timestamp.t > 0)).toEqual(ids.map(() => true));
+    },
+  );
+
   test('a replacement is never read as operators', async () => {
     const { into } = await target(each({ k: 1 }).slice(0, 1));
     await run({ createIndexes: into, indexes: [{ name: 'k', key: { k: 1 }, unique: true }] });
