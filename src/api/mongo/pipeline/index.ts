@@ -18,8 +18,6 @@ export { Spool } from './spool.ts';
 export {
   type Batches,
   batchesOf,
-  gather,
-  MemoryMeter,
   type MergeRules,
   type PipelineContext,
   type Source,
