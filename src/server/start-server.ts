@@ -17,6 +17,7 @@ import { assert, type Logger } from '../base/index.ts';
 import { MANAGEMENT_OFFSET, type StartOptions } from '../config/index.ts';
 import {
   endpointsFor,
+  type GlobalRoute,
   LocalDeployment,
   latencyOf,
   needsTls,
@@ -134,13 +135,13 @@ interface OpenAccount {
   readonly plane: ControlPlane;
   readonly store: ServiceFiles;
   readonly access: AccountAccess;
-  readonly deployment: Deployment;
+  readonly deployment: OpenRegions['deployment'];
   readonly certificates: Certificates;
   readonly endpoints: () => Pick<RunningServer, 'endpoint' | 'resourceId' | 'apis' | 'regions'>;
 }
 
 interface OpenRegions {
-  readonly deployment: Deployment;
+  readonly deployment: Deployment & { readonly route: GlobalRoute };
   readonly globalPort: number;
   readonly handleGlobal: HttpHandler;
   readonly sql: ConsoleBackend['sql'];
@@ -289,6 +290,8 @@ class Server {
       async resetAccount() {
         const { resetAccount } = await import('./service/account-reset.ts');
         await resetAccount({ runtime, deployment, settings, hosted: plane.hosted }, first);
+        // A later handover of the global ports would drop the connections of the next test.
+        await deployment.route.settled();
         return endpoints();
       },
       close: () => this.#close(),
