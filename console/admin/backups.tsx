@@ -1,6 +1,8 @@
 /** The server keeps no backups: `orrery backup` pulls them. This page shows what the server knows of them. */
 import { manage, tolerate } from '../api/http.ts';
-import { loadAudit } from '../operations/audit-log.tsx';
+import { resourceId } from '../api/provider.ts';
+import type { Endpoints } from '../api/types.ts';
+import { type AuditEntry, loadAudit, serverRoot } from '../operations/audit-log.tsx';
 import { Time } from '../operations/time.tsx';
 import { formatBytes } from '../ui/format.ts';
 import { Badge, Card, Empty, Loaded, Table } from '../ui/parts.tsx';
@@ -28,18 +30,23 @@ function storageRow({ region, hasBackup, checkpointBytes = 0, logHolders = [] }:
   ];
 }
 
+/** The default account has two addresses, and a backup may have used the other one. */
+async function loadRuns(account: string): Promise<AuditEntry[]> {
+  const { value } = await loadAudit();
+  const isDefault =
+    (await manage<Endpoints>('GET', `${serverRoot()}/apis`)).resourceId === (await resourceId());
+  const isOwn = (path: string) =>
+    (isDefault && path === '/backup') || path.endsWith(`/databaseAccounts/${account}/management/backup`);
+  return value
+    .filter(({ path, body }) => isOwn(path) && Object(body).kind !== 'restore')
+    .slice(0, RUNS_SHOWN);
+}
+
 export function Backups({ topology: { account } }: PageProps) {
   const storage = useLoad(() => manage<Storage[]>('GET', 'storage'), [], POLL_MS);
-  const audit = useLoad(() => loadAudit().catch(tolerate(403)), [], POLL_MS);
+  const audit = useLoad(() => loadRuns(account.id).catch(tolerate(403)), [], POLL_MS);
+  const runs = audit.data;
   const management = new URL('.', location.href).href;
-  const paths = [
-    `${new URL(management).pathname}backup`,
-    `/databaseAccounts/${account.id}/management/backup`,
-  ];
-  const runs = audit.data?.value
-    .filter(({ path }) => path === paths[0] || path.endsWith(paths[1] ?? ''))
-    .filter(({ body }) => Object(body).kind !== 'restore')
-    .slice(0, RUNS_SHOWN);
   const commands = [
     `orrery backup --management ${management} --to ./backups --continuous --keep 7d`,
     `orrery restore DATABASE/CONTAINER --management ${management} --from ./backups`,

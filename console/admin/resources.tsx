@@ -46,10 +46,12 @@ export function FromProvider<T>({ subject, load, children }: Props<T>) {
   );
 }
 
-/** The entries of a text field that takes a list. */
+/** The entries of a text field that takes a list. @throws Error if it has none. */
 export function splitList(text: string): string[] {
-  return text
+  const entries = text
     .split(',')
     .map((entry) => entry.trim())
     .filter(Boolean);
+  if (entries.length === 0) throw new Error('The list needs at least one entry.');
+  return entries;
 }

@@ -96,6 +96,34 @@ function Age({ backup }: Pick<Backups, 'backup'>) {
   );
 }
 
+/** Asks before a database or container is dropped, and says whether it could be brought back. */
+export function askToDrop(what: string, text: string, run: () => Promise<unknown>): void {
+  ask({
+    title: `Delete ${what}?`,
+    text,
+    action: 'Delete',
+    isDestructive: true,
+    details: () => <WayBack />,
+    run,
+  });
+}
+
+function WayBack() {
+  const { data, error } = useLoad(() => manage<Backups>('GET', 'backups'), []);
+  if (error) return <p class="notice warn">This is final, unless you have a backup.</p>;
+  if (data === undefined) return null;
+  if (data.takesRestores)
+    return <p class="muted">You can restore it under Admin, Backups, within the retention.</p>;
+  if (!data.backup?.coveredUntil)
+    return <p class="notice warn">This is final: the account has no backup and no backup policy.</p>;
+  return (
+    <p class="notice warn">
+      The backup reaches up to <Time unixMs={Date.parse(data.backup.coveredUntil)} />. Later writes are lost
+      for good.
+    </p>
+  );
+}
+
 function Phase({ phase, doneBytes, totalBytes }: NonNullable<Job['progress']>) {
   return (
     <div class="row compact">

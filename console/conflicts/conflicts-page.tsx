@@ -1,4 +1,4 @@
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { manage } from '../api/http.ts';
 import type { Scope } from '../api/items.ts';
 import { chooseRegions, pathOf, readPage, sql } from '../api/sql.ts';
@@ -54,6 +54,7 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
     const { database, container } = containers.find((one) => one.rid === rid) ?? {};
     setParams({ database, container });
   };
+  const isDown = topology.regions.some(({ name, isRunning }) => name === regions.reader && !isRunning);
   return (
     <>
       <Heading title="Conflicts" text="Concurrent writes to one item: which one won, and why.">
@@ -70,20 +71,31 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
           onChange={(region) => setParams({ region })}
         />
       </Heading>
-      {chosen ? (
+      {isDown && (
+        <div class="card">
+          <Empty
+            title={`${regions.reader} is down`}
+            text="Its conflicts cannot be read. Choose another region."
+          />
+        </div>
+      )}
+      {!isDown && chosen && (
         <Feed key={chosen.rid + regions.reader} scope={{ ...chosen, ...regions, api: apiOf(chosen) }} />
-      ) : (
+      )}
+      {!isDown && !chosen && (
         <Loaded from={counts}>
-          {() => (
-            <div class="card">
-              <Empty
-                title="No open conflicts"
-                text="Losing versions appear here for containers that keep them. You choose that when you create a container."
-              >
-                <Button onClick={startTour}>Make a conflict in the tour</Button>
-              </Empty>
-            </div>
-          )}
+          {() =>
+            !counts.error && (
+              <div class="card">
+                <Empty
+                  title="No open conflicts"
+                  text="Losing versions appear here for containers that keep them. You choose that when you create a container."
+                >
+                  <Button onClick={startTour}>Make a conflict in the tour</Button>
+                </Empty>
+              </div>
+            )
+          }
         </Loaded>
       )}
       <DiscardedWrites region={regions.reader} containers={containers} chosen={chosen} topology={topology} />
@@ -92,7 +104,8 @@ export function ConflictsPage({ topology, overview }: { topology: Topology; over
 }
 
 function describePolicy({ mode, loserRetentionSeconds: seconds }: Policy): string {
-  if (mode === 'Custom') return 'This container keeps losing versions until they are resolved.';
+  if (mode === 'Custom')
+    return 'This container keeps losing versions until they are resolved, except an update that loses to a delete: that leaves no entry.';
   if (seconds === undefined)
     return 'This container discards losing versions, except hidden items and after a forced failover.';
   const time = seconds < 3600 ? formatCount(seconds, 'second') : formatCount(seconds / 3600, 'hour');
@@ -114,11 +127,16 @@ function Feed({ scope }: { scope: Scope }) {
     [trail],
     FEED_POLL_MS,
   );
+  // Once the last page's conflicts are resolved, those of the earlier pages are still open.
+  const isPastEnd = page.data?.rows.length === 0 && trail.length > 0;
+  useLayoutEffect(() => {
+    if (isPastEnd) setTrail(trail.slice(0, -1));
+  }, [isPastEnd]);
   return (
     <Loaded from={page}>
       {({ rows, continuation }) => (
         <>
-          {rows.length === 0 && (
+          {rows.length === 0 && !isPastEnd && !page.error && (
             <div class="card">
               <Empty title="No open conflicts" />
             </div>

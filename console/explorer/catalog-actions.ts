@@ -1,10 +1,11 @@
 /** Creates and deletes databases and containers, each through its own API. */
+import { askToDrop } from '../admin/restores.tsx';
 import { tolerate } from '../api/http.ts';
 import type { Scope } from '../api/items.ts';
 import { provider, resourceId } from '../api/provider.ts';
 import { type HeaderMap, pathOf, runStatement, sql } from '../api/sql.ts';
 import { API_NAMES, type Api } from '../api/types.ts';
-import { ask, askToDelete, type Field } from '../ui/dialog.tsx';
+import { ask, type Field } from '../ui/dialog.tsx';
 import { navigate } from '../ui/state.ts';
 import { releaseDrafts } from './unsaved.ts';
 
@@ -243,7 +244,7 @@ export function askToCreateContainer(region: string, database = ''): void {
 }
 
 export function askToDeleteContainer(scope: Scope): void {
-  askToDelete(`the container ${scope.container}`, 'All its items are deleted in every region.', async () => {
+  askToDrop(`the container ${scope.container}`, 'All its items are deleted in every region.', async () => {
     await sql(scope.writer, 'DELETE', pathOf(scope));
     releaseDrafts();
     navigate('data', { database: scope.database });
@@ -251,7 +252,7 @@ export function askToDeleteContainer(scope: Scope): void {
 }
 
 export function askToDeleteDatabase(region: string, database: string): void {
-  askToDelete(`the database ${database}`, 'All its containers are deleted in every region.', async () => {
+  askToDrop(`the database ${database}`, 'All its containers are deleted in every region.', async () => {
     await sql(region, 'DELETE', ['dbs', database]);
     navigate('data');
   });

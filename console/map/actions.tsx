@@ -1,9 +1,10 @@
 /** What the user can do to regions and links. The map and the tables share these buttons. */
 import { manage } from '../api/http.ts';
-import type { Place, Region, Topology } from '../api/types.ts';
+import type { Account, Place, Region, Topology } from '../api/types.ts';
 import { ask } from '../ui/dialog.tsx';
+import { formatCount } from '../ui/format.ts';
 import { Button, type Option } from '../ui/parts.tsx';
-import { perform } from '../ui/tasks.tsx';
+import { perform, Warning } from '../ui/tasks.tsx';
 import { type Link, ROLE_NAMES } from './health.ts';
 
 export function placeLabel({ name, deniedBy }: Place): string {
@@ -12,28 +13,74 @@ export function placeLabel({ name, deniedBy }: Place): string {
 
 const ROLE_OPTIONS: Option[] = Object.entries(ROLE_NAMES);
 
-export function askToAddRegion(places: Place[], chosen = places.find(({ deniedBy }) => !deniedBy)): void {
+interface Failover {
+  at: string;
+  region: string;
+  successor: string;
+  atRisk: { writes: number; isExact: boolean };
+}
+
+/** Gives a warning if that forced a failover. An account with shards reports one for each shard. */
+async function takeOffline(region: string): Promise<Warning | undefined> {
+  const list = () => manage<Failover[]>('GET', 'failovers');
+  const earlier = new Set((await list()).map(({ at }) => at));
+  await manage('POST', 'regions/offline', { region });
+  const forced = (await list()).filter((one) => one.region === region && !earlier.has(one.at));
+  if (forced.length === 0) return undefined;
+  const successors = [...new Set(forced.map(({ successor }) => successor))].join(' and ');
+  const writes = forced.reduce((sum, { atRisk }) => sum + atRisk.writes, 0);
+  const risk = forced.every(({ atRisk }) => atRisk.isExact)
+    ? formatCount(writes, 'write')
+    : `${formatCount(writes, 'known write')}, and any that ${region} has not reported`;
+  return new Warning(`${successors} took over. At risk: ${risk}.`);
+}
+
+/** What the user must know before a region other than the only write region gets this role. */
+function writeModeHint(
+  { multipleWriteRegions, regions }: Account,
+  role: string,
+  name?: string,
+): string | undefined {
+  if (multipleWriteRegions || name === regions[0] || role === '' || role === 'read') return undefined;
+  return (
+    'This makes the account multi-write, so concurrent writes can conflict. ' +
+    'It stays so until you change the write mode.'
+  );
+}
+
+export function askToAddRegion(
+  account: Account,
+  places: Place[],
+  chosen = places.find(({ deniedBy }) => !deniedBy),
+): void {
   const options = places.map((place): Option => [place.name, placeLabel(place), Boolean(place.deniedBy)]);
   ask({
     title: 'Add a region',
     text: 'The region copies all data, and serves clients once it has caught up.',
     action: 'Add',
     initial: { region: chosen?.name ?? '', role: '' },
-    fields: () => [
+    fields: ({ role }) => [
       { name: 'region', label: 'Region', options: options.length > 0 ? options : undefined },
-      { name: 'role', label: 'Role', options: [['', "By the account's write mode"], ...ROLE_OPTIONS] },
+      {
+        name: 'role',
+        label: 'Role',
+        options: [['', "By the account's write mode"], ...ROLE_OPTIONS],
+        hint: writeModeHint(account, role),
+      },
     ],
     run: ({ region, role }) => manage('POST', 'regions/add', { region, ...(role && { role }) }),
   });
 }
 
-function askForRole({ name, role }: Region): void {
+function askForRole(account: Account, { name, role }: Region): void {
   ask({
     title: `Change the role of ${name}`,
     text: 'Clients follow the change. A region that stops writing hands over its last writes first.',
     action: 'Apply',
     initial: { role },
-    fields: () => [{ name: 'role', label: 'Role', options: ROLE_OPTIONS }],
+    fields: (values) => [
+      { name: 'role', label: 'Role', options: ROLE_OPTIONS, hint: writeModeHint(account, values.role, name) },
+    ],
     run: (values) => manage('POST', 'regions/role', { region: name, role: values.role }),
   });
 }
@@ -53,8 +100,8 @@ export function RegionActions({
     perform(`Reconnect ${name}`, () =>
       Promise.all(isolations.map(({ id }) => manage('DELETE', `faults/${id}`))),
     );
-  const button = (action: string, title: string, path: string, warning?: string, kind?: string) => {
-    const run = () => manage('POST', path, { region: name, kind });
+  const post = (path: string, kind?: string) => () => manage('POST', path, { region: name, kind });
+  const button = (action: string, title: string, run: () => Promise<unknown>, warning?: string) => {
     const click = () =>
       warning
         ? ask({ title: `${title}?`, text: warning, action, isDestructive: true, run })
@@ -72,10 +119,10 @@ export function RegionActions({
           ? button(
               'Kill',
               `Kill ${name}`,
-              'faults/kill',
+              post('faults/kill'),
               'The region crashes. Acknowledged writes survive on its disk.',
             )
-          : button('Start', `Start ${name}`, 'faults/start'))}
+          : button('Start', `Start ${name}`, post('faults/start')))}
       {isolations.length > 0 ? (
         <Button label={`Reconnect ${name}`} onClick={reconnect}>
           Reconnect
@@ -87,23 +134,22 @@ export function RegionActions({
         button(
           'Isolate',
           `Isolate ${name}`,
-          'faults',
+          post('faults', 'isolate'),
           'The region keeps its clients, but reaches no other region.',
-          'isolate',
         )
       )}
       {status === 'online' && hasOthers && (
-        <Button label={`Change the role of ${name}`} onClick={() => askForRole(region)}>
+        <Button label={`Change the role of ${name}`} onClick={() => askForRole(account, region)}>
           Role
         </Button>
       )}
-      {status === 'offline' && button('Bring online', `Bring ${name} online`, 'regions/online')}
+      {status === 'offline' && button('Bring online', `Bring ${name} online`, post('regions/online'))}
       {status === 'online' &&
         hasOthers &&
         button(
           'Take offline',
           `Take ${name} offline`,
-          'regions/offline',
+          () => takeOffline(name),
           'This forces a failover. Unreplicated writes are unavailable until the region returns.' +
             (homes.some((home) => home.region === name)
               ? ' Its homes move, and a condition may hold twice.'
@@ -113,7 +159,7 @@ export function RegionActions({
         button(
           'Remove',
           `Remove ${name}`,
-          'regions/remove',
+          post('regions/remove'),
           'The region hands over its last writes, then its copy of the data is deleted.',
         )}
       {priority > 0 &&
@@ -121,7 +167,7 @@ export function RegionActions({
         button(
           'Fail over',
           `Fail over to ${name}`,
-          'regions/failover',
+          post('regions/failover'),
           `${name} becomes the write region. Writes pause briefly, and none is lost.`,
         )}
     </div>

@@ -36,7 +36,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
         title="Global distribution"
         text="Every region holds all data. Select a region or a link to change it, or to break it."
       >
-        <Button kind="primary" onClick={() => askToAddRegion(places)}>
+        <Button kind="primary" onClick={() => askToAddRegion(topology.account, places)}>
           Add region
         </Button>
       </Heading>
@@ -134,7 +134,10 @@ function Selection({ topology, overview, links, places, selected }: SelectionPro
     return (
       <>
         <h2>{placeLabel(place)}</h2>
-        <Button disabled={Boolean(place.deniedBy)} onClick={() => askToAddRegion(places, place)}>
+        <Button
+          disabled={Boolean(place.deniedBy)}
+          onClick={() => askToAddRegion(topology.account, places, place)}
+        >
           Add this region
         </Button>
       </>

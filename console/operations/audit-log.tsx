@@ -18,10 +18,12 @@ export interface AuditEntry {
   error?: unknown;
 }
 
+/** Where the server's own routes begin, and those of its default account. */
+export const serverRoot = () => location.pathname.replace(/(\/subscriptions\/.*|\/[^/]*)$/, '');
+
 /** One page of the server's log, which covers all accounts. */
 export function loadAudit(before?: string): Promise<{ value: AuditEntry[]; before?: number }> {
-  const root = location.pathname.replace(/(\/subscriptions\/.*|\/[^/]*)$/, '');
-  const path = `${root}/audit${before ? `?before=${before}` : ''}`;
+  const path = `${serverRoot()}/audit${before ? `?before=${before}` : ''}`;
   return manage<{ value: AuditEntry[] }>('GET', path);
 }
 

@@ -42,9 +42,10 @@ function rowOf(
     <code key="shape" class="wrapping wide">
       {shape}
     </code>,
-    isRunning && cancellable ? (
-      <Button key={id} label={title} onClick={cancel}>
-        Cancel
+    // An ended operation keeps a button, and so its row keeps its height.
+    cancellable ? (
+      <Button key={id} label={isRunning ? title : undefined} disabled={!isRunning} onClick={cancel}>
+        {isRunning ? 'Cancel' : 'Ended'}
       </Button>
     ) : (
       <span class="muted">{isRunning ? 'Cannot be cancelled' : 'Ended'}</span>

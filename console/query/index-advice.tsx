@@ -1,7 +1,7 @@
 /** Index advice, with a button that applies it to the container's indexing policy. */
 
 import { manage } from '../api/http.ts';
-import { explainStale, ifMatch } from '../api/items.ts';
+import { explainStale, ifMatch, segmentsOf } from '../api/items.ts';
 import { chooseRegions, pathOf, sql } from '../api/sql.ts';
 import type { ContainerName, Topology } from '../api/types.ts';
 import { ask } from '../ui/dialog.tsx';
@@ -18,6 +18,10 @@ export function splitAdvice(message: string): [refusal: string, advice: string |
   return [message.replace(ADVICE, ''), ADVICE.exec(message)?.[1]];
 }
 
+/** The same for each spelling of a path, such as `/email/?` and `/"email"/?`. */
+const identityOf = (value: unknown) =>
+  JSON.stringify(value, (name, member) => (name === 'path' ? segmentsOf(member) : member));
+
 async function apply(name: ContainerName, { remove, ...added }: Change): Promise<void> {
   const { writer } = chooseRegions(await manage<Topology>('GET', 'topology'));
   const { body } = await sql(writer, 'GET', pathOf(name));
@@ -25,12 +29,14 @@ async function apply(name: ContainerName, { remove, ...added }: Change): Promise
   if (Object(policy).indexingMode === 'none')
     throw new Error('Indexing is off. Switch it on in the settings first.');
   const without = (list: unknown[] = [], parts: unknown[] = []) =>
-    list.filter((part) => !parts.some((other) => JSON.stringify(other) === JSON.stringify(part)));
+    list.filter((part) => !parts.some((other) => identityOf(other) === identityOf(part)));
+  const before = identityOf(policy);
   for (const [list, parts] of Object.entries(remove ?? {})) policy[list] = without(policy[list], parts);
   for (const [list, parts = []] of Object.entries(added))
-    policy[list] = [...without(policy[list], parts), ...parts];
+    policy[list] = [...(policy[list] ?? []), ...without(parts, policy[list])];
   // A policy cannot both include and exclude a path.
   policy.excludedPaths = without(policy.excludedPaths, added.includedPaths);
+  if (identityOf(policy) === before) throw new Error('The indexing policy already follows this advice.');
   await sql(writer, 'PUT', pathOf(name), body, ifMatch(body)).catch(explainStale);
 }
 

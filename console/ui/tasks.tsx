@@ -7,6 +7,16 @@ interface Task {
   progress?: string;
   isDone?: boolean;
   error?: Error;
+  warning?: string;
+}
+
+/** The result of an action that has succeeded at a cost which the user must know. */
+export class Warning {
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
 }
 
 export type Report = (progress: string) => void;
@@ -15,7 +25,7 @@ const DONE_SHOWN_MS = 2500;
 const tasks = new Store<Task[]>([]);
 const dismiss = (task: Task) => tasks.set(tasks.value.filter((other) => other !== task));
 
-/** Runs an action, then reloads the page's data. An error stays until it is dismissed. */
+/** Runs an action, then reloads the page's data. An error or a `Warning` stays until it is dismissed. */
 export async function perform(title: string, work: (report: Report) => Promise<unknown>): Promise<void> {
   const task: Task = { title };
   const update = (change: Partial<Task>) => {
@@ -24,9 +34,12 @@ export async function perform(title: string, work: (report: Report) => Promise<u
   };
   tasks.set([...tasks.value.filter((other) => !other.isDone && other.title !== title), task]);
   try {
-    await work((progress) => update({ progress }));
-    update({ isDone: true });
-    setTimeout(() => dismiss(task), DONE_SHOWN_MS);
+    const result = await work((progress) => update({ progress }));
+    if (result instanceof Warning) update({ warning: result.text });
+    else {
+      update({ isDone: true });
+      setTimeout(() => dismiss(task), DONE_SHOWN_MS);
+    }
   } catch (error) {
     update({ error: error as Error });
   }
@@ -41,14 +54,15 @@ export function Tasks() {
           <div class="row">
             <strong class="grow">{task.title}</strong>
             {task.isDone && <Badge tone="good">{task.progress ?? 'Done'}</Badge>}
-            {task.error && (
+            {(task.error || task.warning) && (
               <Button kind="quiet" onClick={() => dismiss(task)}>
                 Dismiss
               </Button>
             )}
-            {!task.isDone && !task.error && <Progress text={task.progress ?? 'Working…'} />}
+            {!task.isDone && !task.error && !task.warning && <Progress text={task.progress ?? 'Working…'} />}
           </div>
           <Problem error={task.error} />
+          {task.warning && <p class="notice warn">{task.warning}</p>}
         </div>
       ))}
     </section>
