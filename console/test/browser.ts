@@ -53,6 +53,7 @@ export async function inspectBothWidths(page: Page, name: string): Promise<void>
   for (const width of [390, 1440]) {
     await page.setViewportSize({ width, height: 900 });
     await inspect(page, `${name}-${width}`);
+    expect.soft((await page.locator('h1').boundingBox()).width, name).toBeGreaterThan(200);
   }
   await page.setViewportSize(before);
 }
