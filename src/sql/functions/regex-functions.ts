@@ -122,7 +122,7 @@ const EFFORT_OF_COMPILED_PART = 24;
 
 /**
  * The effort of compiling a pattern, valid or not. The work is already done when it is counted, so the cap
- * keeps it from deferring the call by itself: a batch may have to reject a deferred condition.
+ * keeps it from deferring the call by itself, which would only repeat the evaluation.
  */
 function effortOfCompiling(pattern: string, regex: Regex | undefined): number {
   const instructions =
