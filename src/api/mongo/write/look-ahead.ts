@@ -8,9 +8,14 @@
  * A result holds until the statement's turn, unless an earlier statement gives the key to another document,
  * or the document that was found has lost it. The block notices either, and ends before that statement.
  *
+ * Only a unique index notices that another client has inserted a key meanwhile. Without one, concurrent bulk
+ * writes would each insert it. So an ordered upsert without a match then runs alone. Unordered ones would run
+ * concurrently even so, and their windows take turns within the process.
+ *
  * A search would add half to the cost of a bulk load. So once it has found nothing for upserts by a unique
  * index, the next ones *guess* that they have no match. If one has, its insert fails, and the guessing ends.
  */
+import { SerialQueue } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, isDoc, MongoError } from '../bson/index.ts';
@@ -33,6 +38,7 @@ const SEARCHES_AT_ONCE = 32;
 
 /** The collections whose upserts guess. */
 const loading = new WeakSet<Collection>();
+const queues = new WeakMap<Collection, SerialQueue>();
 
 /** A statement of the window. */
 interface Entry {
@@ -44,10 +50,22 @@ interface Entry {
   claim?: number | undefined;
 }
 
+/** The queue in which an unordered window waits, if it may insert a key that no unique index guards. */
+export function queueOf(statements: readonly WriteStatement[]): SerialQueue | undefined {
+  const racing = statements.find(
+    ({ collection, query, isUpsert }) =>
+      isUpsert &&
+      query.plan?.key === undefined &&
+      !isGuarded(collection, { fields: [...query.options.filter.keys()], queries: [query] }),
+  );
+  return racing && queues.getOrInsertComputed(racing.collection, () => new SerialQueue());
+}
+
 /** The writes of the leading statements. `start` is the position of the first in its command. */
 export async function lookAhead(
   statements: readonly WriteStatement[],
   start: number,
+  isOrdered: boolean,
 ): Promise<PointWrite<Counts>[]> {
   const kinds = new Map<string, KeyKind>();
   const entries: Entry[] = [];
@@ -62,14 +80,14 @@ export async function lookAhead(
   const { collection } = first;
   const isLoad = kinds.size === 1 && statements.every(({ isUpsert }) => isUpsert);
   for (const kind of kinds.values()) {
-    const mayGuess = isLoad && isGuarded(collection, kind);
+    const mayGuess = isLoad && collection.shardKey === undefined && isGuarded(collection, kind);
     kind.isGuessed = mayGuess && loading.has(collection);
     if (kind.isGuessed) for (const key of kind.keys.values()) key.holders = [];
     else await unlessFailed(searchJointly(collection, kind));
     if (mayGuess && kind.keys.values().every(({ holders }) => holders?.length === 0)) loading.add(collection);
   }
   const found = await searchEach(beforeRepeatedSearch(entries), start);
-  const window = new KeyedWindow([...kinds.values()]);
+  const window = new KeyedWindow([...kinds.values()], isOrdered);
   const writes: PointWrite<Counts>[] = [];
   for (const [at, entry] of found.entries()) {
     if (at % SEARCHES_AT_ONCE === 0) await first.query.operation.pause();
@@ -96,8 +114,12 @@ function unlessFailed(search: Promise<boolean>): Promise<boolean> {
 }
 
 /** Whether a unique index refuses a second document with any key of the kind. */
-function isGuarded({ indexes, shardKey, collation }: Collection, { fields, queries }: KeyKind): boolean {
-  if ((shardKey ?? collation ?? queries[0]?.options.context.collation) !== undefined) return false;
+function isGuarded(
+  { indexes, shardKey, collation }: Collection,
+  { fields, queries }: Pick<KeyKind, 'fields' | 'queries'>,
+): boolean {
+  if ((collation ?? queries[0]?.options.context.collation) !== undefined) return false;
+  if (shardKey !== undefined && !fields.includes(shardKey)) return false;
   return indexes.some(
     (index) =>
       index.isUnique && !index.partialFilter && index.fields.every((field) => fields.includes(field)),
@@ -187,10 +209,12 @@ async function search(entry: Entry, position: number): Promise<boolean> {
 /** Makes the writes of a window, and has each check that the result of its search still holds. */
 class KeyedWindow {
   readonly #kinds: readonly KeyKind[];
+  readonly #isOrdered: boolean;
   readonly #decoder: RowDecoder;
 
-  constructor(kinds: readonly KeyKind[]) {
+  constructor(kinds: readonly KeyKind[], isOrdered: boolean) {
     this.#kinds = kinds;
+    this.#isOrdered = isOrdered;
     this.#decoder = new RowDecoder(
       new Set(kinds.flatMap(({ paths }) => paths.map(([top]) => top as string))),
     );
@@ -237,6 +261,7 @@ class KeyedWindow {
     key: SoughtKey,
     at: number | undefined,
   ): PointWrite<Counts> | undefined {
+    if (this.#isOrdered && statement.isUpsert && !isGuarded(statement.collection, key.kind)) return undefined;
     const onMiss = () => void loading.delete(statement.collection);
     const write = unmatchedWriteOf(statement, onMiss);
     if (write === undefined || write.key.id === NO_DOCUMENT || at === undefined) return write;
