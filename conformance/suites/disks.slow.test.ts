@@ -155,12 +155,13 @@ test.each([
   const { sql } = apisOf(server);
   await sql.create();
   await sql.put('kept');
-  for (const id of 'stuvwxyz') await sql.put(id, randomBytes(MIB).toString('base64'));
+  for (const id of 'opqrstuvwxyz') await sql.put(id, randomBytes(MIB).toString('base64'));
+  // After a restart, less than 8 MiB of a store may be worth no compaction.
   for (const part of ['store', 'checkpoints'])
-    await eventually(() => expect(bytesOf(`${region}/${part}`)).toBeGreaterThan(5 * MIB));
+    await eventually(() => expect(bytesOf(`${region}/${part}`)).toBeGreaterThan(9 * MIB));
   if (what === 'the database') await sql.drop();
   // One batch: after a compaction between two deletions, the rest could be too little for another.
-  else await sql.removeAll([...'stuvwxyz']);
+  else await sql.removeAll([...'opqrstuvwxyz']);
   if (fate === 'crashes') {
     await server.kill();
     server = await ServerProcess.start({ data: server.data, flags });

@@ -96,4 +96,26 @@ describe.each(layouts)('the global ports $flags', ({ flags }) => {
     expect((await failover).code).toBe(0);
     await expect.poll(leadsToA, { timeout: 30_000, interval: 1_000 }).toBe(false);
   });
+
+  test('take no write of a new CQL connection to the former region', async () => {
+    const reorder = async (regions) => {
+      const headers = { 'content-type': 'application/json' };
+      await fetch(`${server.management}/account`, {
+        method: 'PATCH',
+        headers,
+        body: JSON.stringify({ regions }),
+      });
+      await expect.poll(leadsToA, { timeout: 30_000, interval: 200 }).toBe(regions[0] === 'A');
+    };
+    await openCounter();
+    await reorder(['B', 'A']);
+    // The server keeps a connection for its first 3 s, in which a driver may still be setting it up.
+    const cql = connect(server.apis.cassandra);
+    await cql.connect();
+    await reorder(['A', 'B']);
+    await server.faults.add({ kind: 'cut', from: 'B', to: 'A' });
+    await retried(() => cql.execute('UPDATE ks.counts SET v = 1 WHERE k = 2'));
+    const inA = connect(server.region(0).apis.cassandra);
+    expect((await inA.execute('SELECT v FROM ks.counts WHERE k = 2')).first()?.v).toBe(1);
+  });
 });

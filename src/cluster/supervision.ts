@@ -2,6 +2,8 @@
  * How a node differs when `orrery start` runs it. The supervisor starts and ends its nodes, and they end with
  * it. So they need no election, lease or gossip, and no copy of the account on their disks.
  */
+
+import type { ApiName } from '../api/protocol/index.ts';
 import type { ApiListenOptions, ApiPorts } from '../deployment/index.ts';
 import type { LocalRegion, LocalRegionOptions } from '../region/index.ts';
 import type { AccountLink } from './account-link.ts';
@@ -91,8 +93,8 @@ export interface SupervisionCalls {
   brief(briefing: Briefing): void;
   /** Opens the region's ports for clients. */
   listen(order: ListenOrder): Listening | NodeFailure;
-  /** Ends the connections that came through the global MongoDB port, which now leads to another region. */
-  endGlobalMongo(): void;
+  /** Ends the connections that came through an API's global port, which now leads to another region. */
+  endGlobal(api: ApiName): void;
   /** Finishes the requests in flight, flushes and exits, so the call gets no answer. */
   stop(): void;
 }

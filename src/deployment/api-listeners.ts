@@ -132,16 +132,25 @@ export function behindGlobalPorts(options: ApiListenOptions): ApiListenOptions {
 
 /**
  * Forwards to the region in another process whose ports `target` returns. Only a region can tell a MongoDB
- * driver to retry, so `handBackMongo` asks a former target to end those connections: see `TcpProxyOptions`.
+ * driver to retry, or refuse the statements of a CQL connection that is kept for its set-up. So `handBack`
+ * asks a former target to end those connections: see `TcpProxyOptions`.
  */
 export async function proxyApis(
   options: ApiListenOptions,
   target: (clientAddress: string) => ApiPorts | undefined,
   onRefused?: (clientAddress: string) => void,
-  handBackMongo?: (port: number) => boolean,
+  handBack?: (api: ApiName, port: number) => boolean,
   hold?: Hold,
 ): Promise<ApiListeners> {
   const proxies = new Map<ApiName, TcpProxy>();
+  const askers: Partial<Record<ApiName, (port: number) => boolean>> = {
+    mongo: (former) => handBack?.('mongo', former) === true,
+    // The proxy drops an older CQL connection itself, before any further statement.
+    cassandra: (former) => {
+      handBack?.('cassandra', former);
+      return false;
+    },
+  };
   const listeners = await listenEach(options, async (api, port) => {
     const proxy = await listenTcpProxy(
       {
@@ -149,7 +158,7 @@ export async function proxyApis(
         port,
         resets: needsResets(api),
         ageMsMin: api === 'cassandra' ? CQL_SETUP_MS : 0,
-        handBack: api === 'mongo' ? handBackMongo : undefined,
+        handBack: askers[api],
         hold,
       },
       (peer) => target(peer)?.[api],

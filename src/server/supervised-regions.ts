@@ -1,6 +1,7 @@
 /** What a server needs of regions that run as its child processes. `cluster/machine` provides it. */
 import type { Directory } from '../account/index.ts';
 import type { Deployment } from '../api/management/index.ts';
+import type { ApiName } from '../api/protocol/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import type { ApiListenOptions, ApiPorts, GlobalRoute } from '../deployment/index.ts';
@@ -35,8 +36,8 @@ export interface SupervisedRegions extends Deployment {
   readonly route: GlobalRoute;
   /** The port of the region to which `route` leads. */
   foremostPort(): number | undefined;
-  /** Tells a region to end the connections of the global MongoDB port. False if it is down or paused. */
-  endGlobalMongo(region: string): boolean;
+  /** Tells a region to end the connections of an API's global port. False if it is down or paused. */
+  endGlobal(region: string, api: ApiName): boolean;
   /** The server's counter of unserved requests for the region on `port`, or else for the first region. */
   unservedAt(port: number | undefined): UnservedRequests;
   close(): Promise<void>;

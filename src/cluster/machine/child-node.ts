@@ -99,13 +99,13 @@ class ChildNode {
     await node.listen({
       brief: (briefing) => this.#follow(node, briefing),
       listen: (order) => this.#listen(node, order).catch((error: unknown) => this.#failureOf(error)),
-      endGlobalMongo: () => this.#global?.dropStale('mongo'),
+      endGlobal: (api) => this.#global?.dropStale(api),
       stop: () => this.#stop(node).finally(() => process.exit(0)),
     });
   }
 
   /**
-   * The supervisor's `endGlobalMongo` arrives later than the change of the account. In between, this region
+   * The supervisor's `endGlobal` arrives later than the change of the account. In between, this region
    * would refuse a write, and then close the driver's monitor during the write's only retry. A region that
    * still writes waits for the supervisor: the global port stays with it until its successor has caught up.
    */

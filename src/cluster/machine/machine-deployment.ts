@@ -6,6 +6,8 @@
  * a crash. While it is down, *fallback listeners* hold its ports and send clients elsewhere. A failover needs
  * no lease here: the old write region confirms the change, or is killed.
  */
+
+import type { ApiName } from '../../api/protocol/index.ts';
 import { SerialQueue } from '../../base/index.ts';
 import {
   GlobalRoute,
@@ -138,10 +140,10 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     return region === undefined ? undefined : this.#ports.of(region);
   }
 
-  endGlobalMongo(region: string): boolean {
+  endGlobal(region: string, api: ApiName): boolean {
     const nodes = this.#supervisor.running.get(region);
     if (nodes === undefined || nodes.isPaused) return false;
-    nodes.endGlobalMongo();
+    nodes.endGlobal(api);
     return true;
   }
 

@@ -1,3 +1,4 @@
+import type { ApiName } from '../../api/protocol/index.ts';
 import { assert, type Logger } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
 import { RegionDamagedError } from '../../region/index.ts';
@@ -94,9 +95,9 @@ export class RegionNodes {
   }
 
   /** If the order is lost, the proxy repeats it with the connection's next request. */
-  endGlobalMongo(): void {
+  endGlobal(api: ApiName): void {
     const address = this.#open.get(0)?.member.address ?? '';
-    this.#options.peers.call(address, 'endGlobalMongo', undefined, ORDER_TIMEOUT_MS).catch(() => undefined);
+    this.#options.peers.call(address, 'endGlobal', api, ORDER_TIMEOUT_MS).catch(() => undefined);
   }
 
   /** Resolves when every open node has the current briefing, or has ended. Never rejects. */

@@ -1,6 +1,6 @@
 /** The global and regional endpoints of the APIs besides SQL, for a server on one machine. */
 import { type Directory, findRegion, givenRegionName, keysOf } from '../../account/index.ts';
-
+import type { ApiName } from '../../api/protocol/index.ts';
 import { type StartOptions, WELL_KNOWN_KEY } from '../../config/index.ts';
 import {
   type ApiListeners,
@@ -111,11 +111,11 @@ export class ApiEndpoints {
     };
     const target = (peer: string) =>
       admits(peer) ? this.#proxyTargets.get(route.region() ?? '') : undefined;
-    const handBackMongo = (port: number): boolean =>
+    const handBack = (api: ApiName, port: number): boolean =>
       [...this.#proxyTargets].some(
-        ([region, { mongo }]) => mongo === port && deployment.endGlobalMongo(region),
+        ([region, ports]) => ports[api] === port && deployment.endGlobal(region, api),
       );
-    this.#follow(await proxyApis(this.#global, target, onRefused, handBackMongo, () => route.hold), route);
+    this.#follow(await proxyApis(this.#global, target, onRefused, handBack, () => route.hold), route);
   }
 
   get globalPorts(): ApiPorts {
