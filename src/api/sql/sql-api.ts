@@ -108,7 +108,7 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         startedMs,
         queuedMs,
         isReadOnly: grant !== 'all',
-        tokenKey: route.type === 'permissions' ? authentication.signerOf(request) : undefined,
+        tokenKey: route.type === 'permissions' ? authentication.signerOf(request, route) : undefined,
       };
       begun = exchange;
       let verdict: Promise<void> | undefined;

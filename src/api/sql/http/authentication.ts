@@ -1,4 +1,5 @@
 import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
+import { hashText } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, Runtime } from '../../../runtime/index.ts';
 import type { Route } from './route.ts';
@@ -28,6 +29,8 @@ export function bearerTokenOf({ headers: { authorization } }: HttpRequest): stri
 const SKEW_MS_MAX = 15 * 60_000;
 /** The size of each of the two generations of the cache of verified signatures. */
 const REMEMBERED_MAX = 4096;
+/** A signature is cached if it comes again within about this many others that were not cached. */
+const SIGHTINGS = 1024;
 
 /** A request whose signature was verified. Its date must still be checked on each use. */
 interface Verified {
@@ -35,9 +38,7 @@ interface Verified {
   readonly target: string;
   readonly date: string;
   readonly isStandard: boolean;
-  readonly grant: Grant;
-  /** In base64. */
-  readonly key: string;
+  readonly signer: SigningKey;
 }
 
 interface SigningKey {
@@ -52,7 +53,9 @@ interface SigningKey {
  *
  * A signature stays valid until the keys change, so a verified one is cached with everything that went into
  * it, and only the date is checked each time. The cache gets hits because dates have a resolution of a
- * second, and point reads repeat whole requests.
+ * second, so writes, queries and reads of hot items repeat their signatures. It takes only a signature that
+ * has come twice. An entry keeps its request's whole head alive, and one for each read of another item would
+ * fill V8's old generation, whose collections pause the server.
  */
 export class Authentication {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
@@ -60,6 +63,8 @@ export class Authentication {
   /** The cache, by authorization header. When the newer generation is full, the older one is dropped. */
   #verified = new Map<string, Verified>();
   #verifiedBefore = new Map<string, Verified>();
+  /** The hashes of the last verified headers, each in the slot that its low bits name. */
+  readonly #sightings = new Int32Array(SIGHTINGS);
   #keysInUse: AccountKeys | undefined;
   #signingKeys: readonly SigningKey[] = [];
   #lastDate = '';
@@ -89,6 +94,18 @@ export class Authentication {
       const { primary, secondary = primary } = this.#keys();
       return { resourceToken, keys: [primary, secondary] };
     }
+    return this.#signer(request, route, authorization).grant;
+  }
+
+  /** The key that signed a request that `check` has accepted; the primary key if it carries a token. */
+  signerOf(request: HttpRequest, route: Route): string {
+    const authorization = String(request.headers.authorization);
+    const isToken = RESOURCE_TOKEN.test(authorization) || BEARER_TOKEN.test(authorization);
+    return isToken ? this.#keys().primary : this.#signer(request, route, authorization).key;
+  }
+
+  #signer(request: HttpRequest, route: Route, authorization: string): SigningKey {
+    const { headers } = request;
     const date = headers['x-ms-date'] ?? headers.date;
     if (typeof date !== 'string') {
       // Other kinds of token carry no date. This throws the more specific error for them first.
@@ -104,24 +121,23 @@ export class Authentication {
       known.target === request.target &&
       known.date === date &&
       known.isStandard === isStandard;
-    const grant = isKnown ? known.grant : this.#verify({ request, route, date, isStandard }, authorization);
+    const signer = isKnown ? known.signer : this.#verify({ request, route, date, isStandard }, authorization);
     this.#checkDate(date);
-    return grant;
+    return signer;
   }
 
-  /** The key that signed the request that `check` has just accepted; the primary key for a bearer token. */
-  signerOf({ headers }: HttpRequest): string {
-    const authorization = String(headers.authorization);
-    const known = this.#verified.get(authorization) ?? this.#verifiedBefore.get(authorization);
-    return known?.key ?? this.#keys().primary;
-  }
-
-  #remember(authorization: string, verified: Verified): void {
+  #remember(authorization: string, { request, date, isStandard }: SignedRequest, signer: SigningKey): void {
+    const hash = hashText(authorization) | 0;
+    if (this.#sightings[hash & (SIGHTINGS - 1)] !== hash) {
+      this.#sightings[hash & (SIGHTINGS - 1)] = hash;
+      return;
+    }
     if (this.#verified.size >= REMEMBERED_MAX) {
       this.#verifiedBefore = this.#verified;
       this.#verified = new Map();
     }
-    this.#verified.set(authorization, verified);
+    const { method, target } = request;
+    this.#verified.set(authorization, { method, target, date, isStandard, signer });
   }
 
   #refreshKeys(): void {
@@ -136,23 +152,15 @@ export class Authentication {
     ];
   }
 
-  #verify(signed: SignedRequest, authorization: string): Grant {
+  #verify(signed: SignedRequest, authorization: string): SigningKey {
     const signature = signatureOf(authorization);
     const payloads = payloadsOf(signed);
     for (const payload of payloads) {
-      for (const { secret, grant, key } of this.#signingKeys) {
-        const expected = createHmac('sha256', secret).update(payload).digest('base64');
+      for (const signer of this.#signingKeys) {
+        const expected = createHmac('sha256', signer.secret).update(payload).digest('base64');
         if (!isSameText(signature, expected)) continue;
-        const { request, date, isStandard } = signed;
-        this.#remember(authorization, {
-          method: request.method,
-          target: request.target,
-          date,
-          isStandard,
-          grant,
-          key,
-        });
-        return grant;
+        this.#remember(authorization, signed, signer);
+        return signer;
       }
     }
     throw new DatabaseError(
