@@ -111,7 +111,11 @@ export class Topology {
       this.#announcedMs = nowMs;
       for (const address of this.#nodes.others) void this.#nodes.call(address, { kind: 'announce' });
     }
-    return reply.set('topologyVersion', this.version);
+    reply.set('topologyVersion', this.version);
+    // A driver takes the error's version as known. A monitor that is between two requests names it in the
+    // next one, which must not wait: the driver uses the server again only after the reply.
+    this.#changes++;
+    return reply;
   }
 
   /** Gives monitors a `hello` at every check for a while: another node has sent a state change error. */

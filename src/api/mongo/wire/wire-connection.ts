@@ -101,9 +101,12 @@ export class WireConnection implements ConnectionHandler {
   /**
    * Keeps an idle pooled connection open until its next command, which gets a retryable error. Closing it at
    * any time could race with a write in transit, and the Node.js driver would not retry that write.
+   *
+   * A monitor's idle connection also stays, and its next `hello` fails. Otherwise that driver would replace
+   * it in silence and keep its pool, whose errors the monitor's new region would not know of.
    */
   retire(): boolean {
-    this.#isRetired ||= this.#hasSignedIn && !this.#isBusy;
+    this.#isRetired ||= !this.#isBusy;
     return this.#isRetired;
   }
 
@@ -151,6 +154,7 @@ export class WireConnection implements ConnectionHandler {
     this.#isBusy = true;
     try {
       for (let frame = this.#nextFrame(); frame !== undefined; frame = this.#nextFrame()) {
+        if (this.#isRetired && !this.#hasSignedIn) return this.#connection.close();
         if (this.#isRetired || (this.#isReleased && isRepeatable(readCommand(frame))))
           return this.#refuse(frame, readCommand(frame), 'ShutdownInProgress');
         let reply = await this.#run(frame);

@@ -1,5 +1,7 @@
 import { afterAll, expect, test } from 'vitest';
+import { ApiConnections } from '../../../../src/deployment/index.ts';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
+import { MemoryConnection } from '../../../kit/memory-connection.ts';
 import { connectMongo, messageOf, replyOf } from '../../../kit/mongo-client.ts';
 
 const { regions, endpoint, crash } = await openApiDeployment('mongo', {
@@ -63,6 +65,28 @@ test('an awaitable hello waits only while its version is current', async () => {
     await expect(run({ hello: 1, ...half })).rejects.toMatchObject({ code: 31368 });
 });
 
+test("an awaitable hello does not wait with an error's version, which a driver takes as known", async () => {
+  const { run } = await regions.until(connectMongo(endpoint('B')));
+  const { topologyVersion } = await run({ insert: 'c', documents: [{}] }).catch((error) => error);
+  const startMs = endpoint('B').nowMs();
+  await regions.until(run({ hello: 1, topologyVersion, maxAwaitTimeMS: 10_000 }));
+  expect(endpoint('B').nowMs() - startMs).toBeLessThan(100);
+});
+
+test('a monitor that is between two requests when its port moves sees its next one fail', async () => {
+  const targetOf = (name) => ({ accept: (_api, connection) => endpoint(name).accept(connection) });
+  let target = targetOf('A');
+  const port = new ApiConnections(() => target);
+  const monitor = new MemoryConnection((connection) => port.accept('mongo', connection));
+  const hello = () => regions.until(monitor.request(messageOf({ hello: 1 })));
+  await hello();
+  target = targetOf('B');
+  port.dropStale();
+  await regions.run(1_000);
+  expect(monitor.isClosed).toBe(false);
+  await expect(hello()).rejects.toThrow('closed');
+});
+
 test('a streaming monitor gets heartbeats, and hears early of a state change error and of a failover', async () => {
   const { run } = await regions.until(connectMongo(endpoint('B')));
   const { topologyVersion } = await run({ hello: 1 });
@@ -82,7 +106,8 @@ test('a streaming monitor gets heartbeats, and hears early of a state change err
 
   const refusal = await run({ insert: 'c', documents: [{}] }).catch((error) => error);
   await regions.run(500);
-  expect(heard.splice(0)).toMatchObject([{ topologyVersion: refusal.topologyVersion }]);
+  const [{ topologyVersion: next }, ...more] = heard.splice(0);
+  expect([next.counter > refusal.topologyVersion.counter, more]).toEqual([true, []]);
 
   await regions.until(regions.changes.failOver('B'));
   await regions.run(500);
