@@ -6,18 +6,25 @@
  *   SELECT s.id FROM c s WHERE s.n > 1 ORDER BY s.n
  *
  * If the subquery's row is not just one of its aliases, its projection becomes a JOIN without FROM, and is
- * also inlined into ORDER BY.
+ * also inlined into ORDER BY. So does a part of the item:
+ *
+ *   SELECT x.a FROM c.o x ORDER BY x.a
+ *   SELECT x.a FROM c _1 JOIN _1.o x ORDER BY _1.o.a
  */
 import { selectedRow } from '../eval/projection.ts';
 import type { Expression, Query, Selection, Source } from '../syntax/syntax.ts';
 import { mapParts } from '../syntax/syntax-rewriter.ts';
-import { aliasOf, isAggregating, itemAliases } from './block.ts';
+import { aliasOf, isAggregating, isWholeItem, itemAliases } from './block.ts';
 import { pathOf } from './document-path.ts';
 import { type OrderPath, orderPathOf } from './order-key.ts';
 
+/** A name for the item that no query can declare. */
+const NO_ALIAS = '';
+
 /** An equivalent query that reads the items directly; `query` itself if it needs or allows no flattening. */
 export function flattenForOrder(query: Query, text: string): Query {
-  if (query.orderBy === undefined || query.from?.[0]?.collection.kind !== 'subquery' || isGrouping(query))
+  const [source] = query.from ?? [];
+  if (query.orderBy === undefined || source === undefined || isWholeItem(source) || isGrouping(query))
     return query;
   const taken = new Set(text.match(/\b_\d+\b/g));
   let number = 0;
@@ -26,12 +33,64 @@ export function flattenForOrder(query: Query, text: string): Query {
     while (taken.has(`_${number}`));
     return `_${number}`;
   };
-  return flatten(query, freshName) ?? query;
+  return withWholeItem(flatten(query, freshName) ?? query, freshName());
+}
+
+/** If the first source is one part of the item, gives the item the alias `item`, and joins that part. */
+function withWholeItem(query: Query, item: string): Query {
+  const [source, ...joins] = query.from ?? [];
+  const part = source && partOf(source, item);
+  if (source?.collection.kind !== 'path' || part === undefined || query.isRanked) return query;
+  const { collection } = source;
+  return {
+    ...query,
+    selection: spelledSelection(query, part.alias),
+    from: [
+      { ...source, alias: item, collection: { ...collection, path: [] } },
+      { ...source, collection: { ...collection, root: item } },
+      ...joins,
+    ],
+    orderBy: query.orderBy?.map((term) => ({ ...term, expression: inlined(term.expression, part) })),
+  };
+}
+
+interface Aliased {
+  readonly alias: string;
+  readonly value: Expression;
+}
+
+/** For a source such as `c.o x`: its alias, and its value as a path from the name `item`. */
+function partOf(source: Source, item: string): Aliased | undefined {
+  const { collection, iterates, location } = source;
+  const alias = aliasOf(source);
+  if (collection.kind !== 'path' || iterates || isWholeItem(source) || alias === undefined) return undefined;
+  const value = collection.path.reduce<Expression>(
+    (object, step) =>
+      typeof step === 'string'
+        ? { kind: 'member', object, name: step }
+        : { kind: 'element', object, index: { kind: 'constant', value: step }, span: location },
+    { kind: 'name', name: item, location },
+  );
+  return { alias, value };
+}
+
+function inlined(expression: Expression, aliased: Aliased): Expression {
+  if (expression.kind === 'name' && expression.name === aliased.alias) return aliased.value;
+  return mapParts(expression, (part) => inlined(part, aliased));
+}
+
+/** Replaces `*` by the alias of the only source, so that the query may get further sources. */
+function spelledSelection({ selection, from = [] }: Query, alias: string): Selection {
+  const [source, joined] = from;
+  if (selection.kind !== 'star' || source === undefined || joined !== undefined) return selection;
+  return { kind: 'value', expression: { kind: 'name', name: alias, location: source.location } };
 }
 
 /** The item's property that a sort term shows, also as a column of subqueries in FROM that may group. */
 export function columnPathOf(term: Expression, query: Query): OrderPath | undefined {
   const [source] = query.from ?? [];
+  const part = source && partOf(source, NO_ALIAS);
+  if (part !== undefined) return orderPathOf(inlined(term, part), itemAliases(query).add(NO_ALIAS));
   if (source?.collection.kind !== 'subquery') return orderPathOf(term, itemAliases(query));
   const inner = source.collection.query;
   const row = source.iterates || inner.isDistinct ? undefined : rowOf(inner, source);
@@ -48,7 +107,7 @@ function isGrouping(query: Query): boolean {
 function flatten(outer: Query, freshName: () => string): Query | undefined {
   const [source, ...joins] = outer.from ?? [];
   if (source?.collection.kind !== 'subquery') return outer;
-  const { alias, collection, iterates, location } = source;
+  const { alias, collection, iterates } = source;
   let inner = collection.query;
   if (alias === undefined || iterates || inner.from === undefined || inner.isDistinct || isGrouping(inner))
     return undefined;
@@ -57,9 +116,8 @@ function flatten(outer: Query, freshName: () => string): Query | undefined {
     inner = renamed(inner, name, freshName());
   const row = rowOf(inner, source);
   if (row === undefined) return undefined;
-  let { orderBy, selection } = outer;
-  if (selection.kind === 'star' && joins.length === 0)
-    selection = { kind: 'value', expression: { kind: 'name', name: alias, location } };
+  let { orderBy } = outer;
+  const selection = spelledSelection(outer, alias);
   if (row.kind === 'name' && inner.from?.some((each) => aliasOf(each) === row.name)) {
     inner = renamed(inner, row.name, alias);
   } else {
@@ -67,9 +125,8 @@ function flatten(outer: Query, freshName: () => string): Query | undefined {
       ...source,
       collection: { ...collection, query: { ...inner, from: undefined, where: undefined } },
     });
-    const inline = (part: Expression): Expression =>
-      part.kind === 'name' && part.name === alias ? row : mapParts(part, inline);
-    orderBy = orderBy?.map((item) => ({ ...item, expression: inline(item.expression) }));
+    const aliased = { alias, value: row };
+    orderBy = orderBy?.map((item) => ({ ...item, expression: inlined(item.expression, aliased) }));
   }
   const terms = [inner.where, outer.where].filter((term) => term !== undefined);
   const where: Query['where'] = terms.length < 2 ? terms[0] : { kind: 'logical', operator: 'AND', terms };

@@ -305,6 +305,8 @@ describe('refusals', () => {
 test.each([
   'SELECT x.n FROM (SELECT DISTINCT f.n FROM f) AS x ORDER BY x.n DESC',
   'SELECT TOP 2 x.n FROM (SELECT f.n, COUNT(1) AS k FROM f GROUP BY f.n) AS x ORDER BY x.k',
+  'SELECT VALUE x FROM f.address x ORDER BY x.zip + 1',
+  'SELECT VALUE x FROM x IN f.children ORDER BY x.age',
   'SELECT VALUE t FROM t IN (SELECT VALUE [3, 1, 2]) ORDER BY t',
   'SELECT COUNT(1) AS n FROM f ORDER BY f.n + 1',
 ])('%s is refused', async (query) => {
@@ -312,6 +314,35 @@ test.each([
   const source = new ArraySource(FAMILIES, DEFAULT_POLICY);
   await expect(async () => page(source, query)).rejects.toThrow(expected);
   expect(() => planForClient({ query, parameters: [] }, PLAN_TARGET)).toThrow(expected);
+});
+
+test.each([
+  ['SELECT VALUE x.a FROM c.o x ORDER BY x.a', [1, 2, 3]],
+  ['SELECT * FROM c.o ORDER BY o.a DESC', [3, 2, 1].map((a) => ({ a }))],
+  ['SELECT * FROM c.o x ORDER BY root.id', [2, 3, 1].map((a) => ({ a }))],
+  ['SELECT TOP 1 VALUE root FROM c.o.a root WHERE root > 1 ORDER BY root', [2]],
+  ['SELECT VALUE x FROM c.list[1] x ORDER BY x', [-3, -2, -1]],
+  [
+    'SELECT VALUE [x.a, y] FROM c.o x JOIN (SELECT VALUE -x.a) y WHERE x.a < 3 ORDER BY x.a',
+    [
+      [1, -1],
+      [2, -2],
+    ],
+  ],
+  ['SELECT VALUE y.a FROM (SELECT * FROM c.o x) y ORDER BY y.a DESC', [3, 2, 1]],
+])('a part of the item is sorted by its path: %s', async (query, expected) => {
+  const items = [2, 3, 1].map((a, at) => ({ id: `${at}`, o: { a }, list: [0, -a] }));
+  const source = new ArraySource([...items, { id: 'without' }], DEFAULT_POLICY);
+  expect(await values(source, query)).toEqual(expected);
+  const { rewrittenQuery } = planForClient({ query, parameters: [] }, PLAN_TARGET).queryInfo;
+  const rows = await values(source, rewrittenQuery.replace(/\{documentdb-[\w-]+\}/, 'true'));
+  expect(rows.map(({ payload }) => payload)).toEqual(expected);
+});
+
+test('groups of a part of the item are sorted too', async () => {
+  const items = [2, 3, 1, 3].map((a, at) => ({ id: `${at}`, o: { a } }));
+  const query = 'SELECT VALUE x.a FROM c.o x GROUP BY x.a ORDER BY x.a DESC';
+  expect(await values(new ArraySource(items, DEFAULT_POLICY), query)).toEqual([3, 2, 1]);
 });
 
 test('a member of an object literal counts as a path, as LINQ writes them', async () => {
