@@ -7,8 +7,8 @@ import type { HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts'
 import { isBackup, isData, isRead, pathOf } from './request-kinds.ts';
 
 const AUDITED_BODY_BYTES_MAX = 4096;
-/** The body of a deployment may hold secure parameters. */
-const DEPLOYMENT_PATH = /\/deployments(\/|$)/i;
+/** A deployment may hold secure parameters, and a template their defaults. */
+const DEPLOYMENT_PATH = /\/(deployments|calculateTemplateHash)(\/|$)/i;
 const TEXT_LENGTH_MAX = 512;
 /** A running backup is recorded once in each period. */
 const PERIOD_MS = 15 * 60_000;

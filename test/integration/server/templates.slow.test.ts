@@ -40,6 +40,14 @@ test.each([
 
   const first = await deploy(body);
   expect(first.error).toBeUndefined();
+  const hashOf = async (text) =>
+    (await ask('POST /providers/Microsoft.Resources/calculateTemplateHash', { body: text })).json()
+      .templateHash;
+  expect(first.templateHash).toMatch(/^\d+$/);
+  expect(await hashOf(`\n${file}`)).toBe(first.templateHash);
+  expect(await hashOf(file.replace('"resources"', '"metadata": {}, "resources"'))).not.toBe(
+    first.templateHash,
+  );
   const id = accountResourceId(first.outputs.account.value);
   const snapshot = async () => [
     (await ask(`POST ${id}/listKeys`)).json(),

@@ -1,4 +1,5 @@
 /** Reads a deployment request, and refuses the errors that can be found without evaluating its template. */
+import { createHash } from 'node:crypto';
 import { isJsonObject, type Json, type JsonObject } from '../../../base/index.ts';
 import { object, required, tagMap, text } from '../http/fields.ts';
 import { sameName } from '../http/paths.ts';
@@ -17,6 +18,8 @@ export interface DeploymentRequest {
   /** Only a deployment to the subscription has one. */
   readonly location: string | undefined;
   readonly template: JsonObject;
+  /** A nested deployment has none. */
+  readonly templateHash?: string;
   /** The given parameters, by lower-case name. */
   readonly given: ReadonlyMap<string, Tracked>;
   readonly tags: JsonObject;
@@ -55,9 +58,17 @@ export function readDeploymentRequest(call: Call): DeploymentRequest {
     group: call.param('group'),
     location: call.param('group') === '' ? required(text, body, 'location') : undefined,
     template,
+    templateHash: hashTemplate(template).templateHash,
     given: new Map(given),
     tags: tagMap(body, 'tags') ?? {},
   };
+}
+
+/** `azd` skips a deployment if the last one shows the same hash. As in Azure, it is a decimal of 64 bits. */
+export function hashTemplate(template: JsonObject): { minifiedTemplate: string; templateHash: string } {
+  const minifiedTemplate = JSON.stringify(template);
+  const digest = createHash('sha256').update(minifiedTemplate).digest();
+  return { minifiedTemplate, templateHash: String(digest.readBigUInt64BE()) };
 }
 
 export function checkDeploymentName(name: string): void {

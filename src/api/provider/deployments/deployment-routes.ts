@@ -8,15 +8,16 @@ import { DEPLOYMENT_TYPE, GROUP, isWithin, SUBSCRIPTION } from '../http/paths.ts
 import type { Call, Route } from '../http/route.ts';
 import { readFilter } from '../resources/filter.ts';
 import type { DeploymentRecord } from '../store.ts';
-import { type DeploymentRequest, readDeploymentRequest } from './deployment-request.ts';
+import { type DeploymentRequest, hashTemplate, readDeploymentRequest } from './deployment-request.ts';
 import { showResults } from './deployments.ts';
 import { scopeIdOf } from './scope-functions.ts';
+import { parseDeploymentBody } from './syntax.ts';
 import { TemplateRun } from './template-run.ts';
 import { SECRECY } from './values.ts';
 import { changeOf } from './what-if.ts';
 import { Work } from './work.ts';
 
-export const DEPLOYMENT_ROUTES: readonly Route[] = [SUBSCRIPTION, GROUP].flatMap((scope): Route[] => {
+const SCOPED_ROUTES = [SUBSCRIPTION, GROUP].flatMap((scope): Route[] => {
   const deployments = `${scope}/providers/${DEPLOYMENT_TYPE}`;
   const path = `${deployments}/{deployment}`;
   return [
@@ -36,6 +37,16 @@ export const DEPLOYMENT_ROUTES: readonly Route[] = [SUBSCRIPTION, GROUP].flatMap
     { method: 'GET', path: `${scope}/deployments/{deployment}/operations`, run: listOperations },
   ];
 });
+
+export const DEPLOYMENT_ROUTES: readonly Route[] = [
+  ...SCOPED_ROUTES,
+  {
+    method: 'POST',
+    path: '/providers/Microsoft.Resources/calculateTemplateHash',
+    right: 'read',
+    run: ({ request }) => ok(hashTemplate(parseDeploymentBody(request.body))),
+  },
+];
 
 function recordOf({ provider, param }: Call): DeploymentRecord {
   const scope = scopeIdOf(SUBSCRIPTION_ID, param('group'));
@@ -97,6 +108,7 @@ async function validate(call: Call): Promise<HttpResponse> {
   const properties = {
     provisioningState: 'Succeeded',
     mode: 'Incremental',
+    templateHash: request.templateHash ?? null,
     parameters: showResults(parameters, SECRECY.none),
     validatedResources: pass.requests.map(({ id }) => ({ id })),
     ...(pass.diagnostics.length > 0 && { diagnostics: pass.diagnostics }),

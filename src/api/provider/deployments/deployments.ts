@@ -16,7 +16,7 @@ const HISTORY_CHARACTERS_MAX = 2 << 20;
 
 /** What the history reads of a `TemplateRun`. */
 interface Run {
-  readonly request: Pick<DeploymentRecord, 'id' | 'location' | 'tags'>;
+  readonly request: Pick<DeploymentRecord, 'id' | 'location' | 'tags'> & { readonly templateHash?: string };
   readonly pass: { readonly correlationId: string; readonly diagnostics: readonly JsonObject[] };
   readonly parameters: ReadonlyMap<string, Result>;
   readonly outputs: ReadonlyMap<string, Result>;
@@ -116,6 +116,7 @@ export class Deployments {
     const { runtime } = this.#options;
     const properties = {
       mode: 'Incremental',
+      ...(request.templateHash && { templateHash: request.templateHash }),
       correlationId: pass.correlationId,
       timestamp: new Date(runtime.nowMs()).toISOString(),
       duration: `PT${((runtime.monotonicMs() - startMs) / 1000).toFixed(3)}S`,
