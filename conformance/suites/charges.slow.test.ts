@@ -115,6 +115,28 @@ const food = (n) =>
     ...(n < 96 && { tags: listOf(5, (at) => at), nutrients: listOf(75, (at) => at), servings: [1, 2] }),
   });
 
+const vectorOf = (n) => listOf(1536, (at) => Number(Math.sin(n * 1536 + at).toFixed(9)));
+const EMBEDDING = {
+  vectorEmbeddingPolicy: {
+    vectorEmbeddings: [{ path: '/v', dataType: 'float32', dimensions: 1536, distanceFunction: 'cosine' }],
+  },
+};
+
+// github.com/Azure-Samples/cosmos-db-vector-samples gives the sums for 50 hotels.
+test('the writes of vectors that the formula was fitted to', async () => {
+  const pairs = [];
+  for (const [type, excludedPaths, azure] of [
+    ['diskANN', [], 6805],
+    ['quantizedFlat', [{ path: '/v/*' }], 3403],
+  ]) {
+    const policy = { includedPaths: [{ path: '/*' }], excludedPaths, vectorIndexes: [{ path: '/v', type }] };
+    const { items } = await containerWith(policy, EMBEDDING);
+    const hotel = sized(37_500, { ...values(71), v: vectorOf(0) });
+    pairs.push([await chargeOf(items.create(hotel)), azure / 50]);
+  }
+  expect(errorsOf(pairs)).toEqual([3, 5, 2]);
+});
+
 test('the queries that the formula was fitted to', async () => {
   const { summary, all } = await queryErrors([
     plain(1, 60, { true: 2.26 }),
@@ -164,7 +186,6 @@ test('the queries that the formula was fitted to', async () => {
 /** Fit no constant to these: they show how the formula does on a query that it has not seen. */
 test('the queries that were kept out of the fit', async () => {
   const product = (n) => ({ productId: `${n}`, name: `p${n}`, price: 5 * n });
-  const vectorOf = (n) => listOf(1536, (at) => Number(Math.sin(n * 1536 + at).toFixed(9)));
   const { summary, all } = await queryErrors([
     // github.com/courselabs/azure, labs/cosmos-perf
     {
@@ -191,17 +212,11 @@ test('the queries that were kept out of the fit', async () => {
       count: 50,
       itemOf: (n) => sized(25_000, { id: `${n}`, v: vectorOf(n) }),
       policy: { ...only('pk'), vectorIndexes: [{ path: '/v', type: 'quantizedFlat' }] },
-      more: {
-        vectorEmbeddingPolicy: {
-          vectorEmbeddings: [
-            { path: '/v', dataType: 'float32', dimensions: 1536, distanceFunction: 'cosine' },
-          ],
-        },
-      },
+      more: EMBEDDING,
       figures: { [`SELECT TOP 5 c.id FROM c ORDER BY VectorDistance(c.v, [${vectorOf(7)}])`]: 5.32 },
     },
   ]);
-  expect(summary, all).toEqual([19, 57, 9]);
+  expect(summary, all).toEqual([15, 57, 9]);
 });
 
 test('a write costs the same alone, in a batch, in a bulk request and in a script', async () => {

@@ -40,3 +40,23 @@ test('a value that moves or repeats within an array counts once, or not at all',
   expect(changed({ a: [1, 1] }, { a: [2, 2] })).toBe(4);
   expect(changed({ a: [1, 1] }, { a: [1, 2] })).toBe(3);
 });
+
+test.each([
+  ['a vector index', 'diskANN', ['/e/*'], 2 + 4],
+  ['a range index', undefined, [], 2 + 4 + 16],
+  ['both', 'flat', [], 2 + 4 + 20],
+  ['neither', undefined, ['/e/*'], 2],
+])('a vector with %s pays by its dimensions, and only if it changes', (_, indexType, excluded, count) => {
+  const counter = TermCounter.of({ includedPaths: pathsOf(['/*']), excludedPaths: pathsOf(excluded) }, [
+    { path: ['e', 'v'], dimensions: 64, indexType },
+  ]);
+  const termsOf = (id, seed) => {
+    const v = Array.from({ length: 64 }, (_, at) => Math.sin(seed + at));
+    return counter.termsOf(Buffer.from(JSON.stringify({ id, e: { v } })));
+  };
+  expect(changedTerms([], termsOf('a', 1))).toBe(count);
+  expect(changedTerms(termsOf('a', 1), termsOf('b', 1))).toBe(2);
+  // The paths and the id stay.
+  const values = excluded.length > 0 ? count - 2 : count - 4;
+  expect(changedTerms(termsOf('a', 1), termsOf('a', 2))).toBe(2 * values);
+});

@@ -4,6 +4,8 @@
  *
  * The counter listens to the pass that validates an item, and keeps a 30-bit hash of each term. It samples a
  * long value, so it can miss a change that keeps the length.
+ *
+ * A vector of the embedding policy is one long value, which counts as many terms.
  */
 import {
   behindSpace,
@@ -14,7 +16,12 @@ import {
   type MemberCursor,
   spells,
 } from '../base/index.ts';
-import { type IndexingPolicy, type JsonListener, SYSTEM_PROPERTIES } from '../resource/index.ts';
+import {
+  type IndexingPolicy,
+  type JsonListener,
+  SYSTEM_PROPERTIES,
+  type VectorEmbedding,
+} from '../resource/index.ts';
 import { compileRules, type PathRules } from './path-rules.ts';
 
 /** Hashes, which may repeat. `_ts` has none. */
@@ -28,14 +35,19 @@ interface Rule {
   readonly childBits: number;
   /** Whether the paths below it that the policy does not name are indexed. */
   readonly inherits: boolean;
+  /** The further terms of an array at this path. */
+  readonly vectorTerms: number;
 }
 
-const ALL: Rule = { isIndexed: true, children: undefined, childBits: 0, inherits: true };
-const NONE: Rule = { isIndexed: false, children: undefined, childBits: 0, inherits: false };
+const ALL: Rule = { isIndexed: true, children: undefined, childBits: 0, inherits: true, vectorTerms: 0 };
+const NONE: Rule = { ...ALL, isIndexed: false, inherits: false };
+/** For each of a vector's two indexes. Both are fitted to Azure's sample with 1,536 dimensions. */
+const TERMS_PER_DIMENSION = { vector: 1 / 16, range: 1 / 4 };
 const ELEMENT = 1;
 /** A hash takes this many bytes from the end of a token, and about as many from the rest. */
 const SAMPLE_BYTES = 16;
 const COMMA = 0x2c;
+const BRACKET = 0x5b;
 const CLOSING_BRACKET = 0x5d;
 const BRACE = 0x7b;
 const CLOSING_BRACE = 0x7d;
@@ -53,19 +65,26 @@ export class TermCounter implements JsonListener {
   #terms: number[] = [];
   #depth = 0;
 
-  private constructor(given: PathRules, { includedPaths }: IndexingPolicy) {
+  private constructor(
+    given: PathRules,
+    { includedPaths }: IndexingPolicy,
+    embeddings: readonly VectorEmbedding[],
+  ) {
     const root = ruleOf(given, false);
     const children = new Map(root.children).set(hashOfName('id'), ALL);
     for (const name of SYSTEM_PROPERTIES) children.set(hashOfName(name), NONE);
-    this.#root = { isIndexed: false, children, childBits: bitsOf(children), inherits: root.inherits };
+    this.#root = embeddings.reduce<Rule>((rule, embedding) => withVector(rule, embedding.path, embedding), {
+      ...withChildren(root, children),
+      isIndexed: false,
+    });
     const named = [...children.values()].filter((rule) => rule !== NONE).length;
     this.namedPaths = root.inherits ? undefined : Math.min(named, includedPaths.length + 1);
   }
 
   /** Undefined if the policy indexes nothing. */
-  static of(policy: IndexingPolicy): TermCounter | undefined {
+  static of(policy: IndexingPolicy, embeddings: readonly VectorEmbedding[] = []): TermCounter | undefined {
     const given = compileRules(policy, [], []);
-    return given && new TermCounter(given, policy);
+    return given && new TermCounter(given, policy, embeddings);
   }
 
   /** Begins an item. The pass that follows fills the list. */
@@ -125,9 +144,13 @@ export class TermCounter implements JsonListener {
   leave(text: Buffer, from: number, to: number): void {
     const depth = this.#depth--;
     const path = paths[depth] as number;
-    const term = mix(~path, isNestedAt(text, from) ? (contents[depth] as number) : hashOf(text, from, to));
+    const { isIndexed, vectorTerms } = rules[depth] as Rule;
+    const isVector = vectorTerms > 0 && text[from] === BRACKET;
+    const isVisited = !isVector && isNestedAt(text, from);
+    const term = mix(~path, isVisited ? (contents[depth] as number) : hashOf(text, from, to));
     contents[depth - 1] = ((contents[depth - 1] as number) + term) & HASH_MASK;
-    if ((rules[depth] as Rule).isIndexed) this.#terms.push(path, term);
+    if (isIndexed) this.#terms.push(path, term);
+    if (isVector) for (let n = 0; n < vectorTerms; n++) this.#terms.push(mix(term, n));
   }
 }
 
@@ -142,12 +165,23 @@ function ruleOf(given: PathRules, inherited: boolean): Rule {
   );
   if (given.element !== undefined) children.set(ELEMENT, ruleOf(given.element, inherits));
   return isIndexed || inherits || children.size > 0
-    ? { isIndexed, children, childBits: bitsOf(children), inherits }
+    ? withChildren({ ...NONE, isIndexed, inherits }, children)
     : NONE;
 }
 
-function bitsOf(children: ReadonlyMap<number, Rule>): number {
-  return [...children.keys()].reduce((bits, name) => bits | (1 << name), 0);
+function withChildren(rule: Rule, children: ReadonlyMap<number, Rule>): Rule {
+  return { ...rule, children, childBits: [...children.keys()].reduce((bits, name) => bits | (1 << name), 0) };
+}
+
+/** `path` leads from `rule` to the embedding. */
+function withVector(rule: Rule, [name, ...rest]: readonly string[], embedding: VectorEmbedding): Rule {
+  const step = name === undefined ? ELEMENT : hashOfName(name);
+  const child = rule.children?.get(step) ?? (rule.inherits ? ALL : NONE);
+  if (name !== undefined)
+    return withChildren(rule, new Map(rule.children).set(step, withVector(child, rest, embedding)));
+  const { vector, range } = TERMS_PER_DIMENSION;
+  const share = (embedding.indexType === undefined ? 0 : vector) + (child.isIndexed ? range : 0);
+  return { ...NONE, isIndexed: rule.isIndexed, vectorTerms: Math.ceil(share * embedding.dimensions) };
 }
 
 function hashOfName(name: string): number {

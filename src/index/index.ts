@@ -158,6 +158,6 @@ export {
 export type { GraphDirectory } from './vector/saved-graph.ts';
 export { type StoredGraph, walkStoredGraph } from './vector/stored-walk.ts';
 export { VectorCodec } from './vector/vector-codec.ts';
-export { CLEAR_BEAM, VectorIndex, type VectorSearch } from './vector/vector-index.ts';
+export { CLEAR_BEAM, CODES_PER_PLACE, GRAPH_MIN, VectorIndex } from './vector/vector-index.ts';
 export type { VectorRule } from './vector/vector-rule.ts';
 export { DIMENSIONS_MAX, isSimilarity, readVector, vectorScore } from './vector/vector-similarity.ts';

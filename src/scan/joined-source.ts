@@ -104,7 +104,8 @@ export class JoinedSource implements QuerySource {
     for (let place = 0; place < longest; place++) {
       for (const one of all) if (place < one.numbers.length) numbers.push(one.numbers[place] as ItemNumber);
     }
-    return { numbers, isComplete: all.every(({ isComplete }) => isComplete) };
+    const vectorCount = all.reduce((sum, one) => sum + (one.vectorCount ?? 0), 0);
+    return { numbers, vectorCount, isComplete: all.every(({ isComplete }) => isComplete) };
   }
 
   sift(numbers: readonly ItemNumber[], sieve: Sieve): number[] {

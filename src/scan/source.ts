@@ -156,6 +156,8 @@ export interface Nearest {
   readonly numbers: ItemNumber[];
   /** Whether `numbers` includes every item that has a vector (within `members`, if given). */
   readonly isComplete: boolean;
+  /** About how many items have a vector, for the charge. A node of release 0.3.0 does not tell. */
+  readonly vectorCount?: number;
   /** The search goes on, as after a start or beyond its memory, and has no candidates yet. */
   readonly isPending?: true;
 }

@@ -189,7 +189,7 @@ export function prepareContainer(
     mergeProcedure: procedure === '' ? undefined : procedure,
     indexer: indexerFor(record, tokenColumns, computed?.indexed),
     indexUse: costs && new IndexUse(costs, { database: database.id, container: definition.id }, keyPaths),
-    termCounter: TermCounter.of(definition.indexingPolicy),
+    termCounter: TermCounter.of(definition.indexingPolicy, searchPolicies(definition).embeddings),
     addToken: tokenColumns && tokenAdder(tokenColumns),
     indexing: indexingOf(definition),
     search: searchPolicies(definition),

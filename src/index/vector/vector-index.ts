@@ -38,7 +38,7 @@ interface Nearest {
 }
 
 /** The index must not be used for anything else until the last step. */
-export interface VectorSearch {
+interface VectorSearch {
   /** Lets the code of an item that the index lacks compete, and returns its distance. Call before `steps`. */
   offer(number: number, code: Uint8Array): number | undefined;
   steps(): Steps<Nearest>;
@@ -50,7 +50,9 @@ interface Searching extends NearestOptions {
 }
 
 /** A graph pays from this many vectors on. The service's documentation names the same figure. */
-const GRAPH_MIN = 1_000;
+export const GRAPH_MIN = 1_000;
+/** A walk of the graph compares about this many codes for each place in its beam. */
+export const CODES_PER_PLACE = 25;
 /**
  * A search uses the graph only while its waiting and removed vectors, and its beam, are below 1 in this many.
  */

@@ -8,13 +8,11 @@
  * filter has already chosen the candidates (`members`), it compares just those.
  */
 import { finishInTurns } from '../../base/index.ts';
-import { CLEAR_BEAM, type VectorIndex, walkStoredGraph } from '../../index/index.ts';
+import { CLEAR_BEAM, CODES_PER_PLACE, type VectorIndex, walkStoredGraph } from '../../index/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import type { Nearest, NearestRequest } from '../../scan/index.ts';
 import { eachCode, type Turn, type VectorSource } from './vector-source.ts';
 
-/** A walk looks up about this many codes for each place in its beam. */
-const LOOKUPS_PER_PLACE = 25;
 /** A lookup costs about as much as loading this many codes. */
 const LOOKUP_COST = 4;
 
@@ -28,7 +26,7 @@ export async function searchStore(
   const { members, count } = request;
   const [head, width] = [source.graphHead(), Math.max(request.beam, count)];
   if (head === undefined || (request.isExact && members === undefined)) return undefined;
-  if ((members?.size ?? width * LOOKUPS_PER_PLACE) * LOOKUP_COST > head.slots) return undefined;
+  if ((members?.size ?? width * CODES_PER_PLACE) * LOOKUP_COST > head.slots) return undefined;
   const search = empty().search(request.vector, request);
   if (search === undefined) return undefined;
   const distances = new Map<Incarnation, number | undefined>();
@@ -45,7 +43,8 @@ export async function searchStore(
     await measure([...changed, ...source.unstoredNumbers()]);
   } else await measure([...members]);
   const { numbers, isComplete } = await finishInTurns(search.steps(), turn);
-  if (members !== undefined) return { numbers, isComplete };
+  const found = { numbers, vectorCount: head.slots };
+  if (members !== undefined) return { ...found, isComplete };
   // The codes cannot tell the beam's vectors apart, so nearer ones may lie outside it.
-  return numbers.length >= Math.max(width, CLEAR_BEAM * count) ? undefined : { numbers, isComplete: false };
+  return numbers.length >= Math.max(width, CLEAR_BEAM * count) ? undefined : { ...found, isComplete: false };
 }

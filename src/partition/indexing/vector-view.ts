@@ -23,7 +23,7 @@
  * walk the graph in the store.
  */
 import { finishInTurns } from '../../base/index.ts';
-import { VectorIndex, type VectorRule, type VectorSearch } from '../../index/index.ts';
+import { VectorIndex, type VectorRule } from '../../index/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import type { Incarnation } from '../../merge/index.ts';
 import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
@@ -176,25 +176,30 @@ export class VectorView {
     const search = later && index.search(request.vector, { ...request, count: request.count + later.size });
     if (later === undefined || search === undefined) return undefined;
     this.#workOn(index);
-    if (this.#upTo < Number.POSITIVE_INFINITY) await this.#offerRest(source, search, request, turn);
+    let vectorCount = index.count;
+    const offer = (number: number, code: Uint8Array) => {
+      vectorCount++;
+      search.offer(number, code);
+    };
+    if (this.#upTo < Number.POSITIVE_INFINITY) await this.#offerRest(source, offer, request, turn);
     const found = await finishInTurns(search.steps(), turn);
     const numbers = found.numbers.filter((number) => !later.has(number));
     for (const number of later) if (request.members?.has(number) !== false) numbers.push(number);
-    return { numbers, isComplete: found.isComplete };
+    return { numbers, vectorCount, isComplete: found.isComplete };
   }
 
   /** Offers the search the codes that the index lacks. */
   async #offerRest(
     source: VectorSource,
-    search: VectorSearch,
+    offer: (number: number, code: Uint8Array) => void,
     { members }: NearestRequest,
     turn: Turn,
   ): Promise<void> {
     const listed = [...(members ?? source.unstoredNumbers())].filter((number) => number > this.#upTo);
-    await eachCode(source, listed, turn, (number, code) => code && search.offer(number, code));
+    await eachCode(source, listed, turn, (number, code) => code && offer(number, code));
     if (members !== undefined) return;
     for await (const codes of source.storedCodes(this.#upTo)) {
-      for (const [number, code] of codes) search.offer(number, code);
+      for (const [number, code] of codes) offer(number, code);
       await turn();
     }
   }

@@ -79,8 +79,16 @@ export interface QueryPage {
   readonly indexHits: number;
   /** The index entries read. */
   readonly postings?: number;
+  /** Set for a ranking. */
+  readonly vectors?: ComparedVectors;
   /** Undefined for a fused ranking, and for a query that reads no items. */
   readonly matches?: PageMatches | undefined;
+}
+
+/** The entries of a vector index that a page pays for, and their total size. */
+export interface ComparedVectors {
+  readonly count: number;
+  readonly bytes: number;
 }
 
 /** What a page has found, whichever strategy it took. */

@@ -22,6 +22,7 @@ import {
 } from './charged-candidates.ts';
 import type { ExecuteOptions, QueryPage } from './execute-options.ts';
 import { type JoinedArray, joinedArrays, visitsPerItem } from './joined-rows.ts';
+import { NONE_COMPARED } from './ranked/compared-vectors.ts';
 
 export const PAGE_CHARGE = 2.25;
 const CHARGE = {
@@ -159,8 +160,15 @@ async function readsOf(
   access: Access,
 ): Promise<Reads> {
   const { matches } = page;
-  if (matches === undefined || isRanked(compiled))
-    return { items: page.retrievedCount, bytes: page.retrievedBytes, postings: page.postings ?? 0 };
+  if (matches === undefined || isRanked(compiled)) {
+    // A compared vector costs as much as any entry of an index, and its bytes as much as those of an item.
+    const { retrievedCount, retrievedBytes, postings = 0, vectors = NONE_COMPARED } = page;
+    return {
+      items: retrievedCount,
+      bytes: retrievedBytes + vectors.bytes,
+      postings: postings + vectors.count,
+    };
+  }
   const meanBytes = options.source.meanItemBytes ?? 0;
   const isWhole = isPrepaid(compiled);
   if (isWhole && options.continuation !== undefined) return { items: 0, bytes: 0, postings: 0 };

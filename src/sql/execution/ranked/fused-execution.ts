@@ -47,7 +47,7 @@ export async function executeFused(
   const { parameters, environment } = options;
   const frame = frameFor(compiled, parameters, environment, NO_FUNCTIONS);
   const plan = hybridPlan({ compiled, parameters, frame });
-  const costs = { retrievedCount: 0, retrievedBytes: 0, indexHits: 0 };
+  const costs = { retrievedCount: 0, retrievedBytes: 0, indexHits: 0, vectors: { count: 0, bytes: 0 } };
   const memory = new QueryMemory({ isShared: true });
   const run = async (text: string) => {
     const rows: Json[] = [];
@@ -67,6 +67,8 @@ export async function executeFused(
       costs.retrievedCount += page.retrievedCount;
       costs.retrievedBytes += page.retrievedBytes;
       costs.indexHits += page.indexHits;
+      costs.vectors.count += page.vectors?.count ?? 0;
+      costs.vectors.bytes += page.vectors?.bytes ?? 0;
       continuation = page.continuation;
     } while (continuation !== undefined);
     return rows;

@@ -26,15 +26,21 @@ import type { Ranking, TextSearch, VectorSearch } from '../../binder/ranking.ts'
 import { embeddingAt } from '../../functions/search-functions.ts';
 import { bindCondition } from '../../planner/plan.ts';
 import type { Continuation } from '../continuation.ts';
-import type { QueryPage } from '../execute-options.ts';
+import type { ComparedVectors, QueryPage } from '../execute-options.ts';
 import type { Execution } from '../execution.ts';
 import { ENTRY_BYTES } from '../query-memory.ts';
+import { comparedVectors, NONE_COMPARED } from './compared-vectors.ts';
 import { RankedLoader } from './ranked-loader.ts';
 import { scoresFromIndex } from './text-scores.ts';
 
 interface Known {
   readonly isExact: boolean;
   readonly isConfined: boolean;
+}
+
+interface Ranked {
+  readonly numbers: Float64Array;
+  readonly vectors: ComparedVectors;
 }
 
 /** Assumes nothing about an item, so `admit` tests both its key range and the condition. */
@@ -68,14 +74,16 @@ export async function executeRanked(
   // Under DISTINCT any number of items may yield the same row.
   const count = execution.rows.isDistinct ? Number.POSITIVE_INFINITY : consumed + page.skip + page.take;
   const loader = new RankedLoader(execution);
-  const numbers = remembered(execution, name) ?? (await rank(execution, access, ranking, count, loader));
+  const { numbers, vectors } =
+    remembered(execution, name) ?? (await rank(execution, access, ranking, count, loader));
   const end = await offerAll(execution, numbers, consumed, loader);
   // Here we know whether rows remain, so we avoid an empty last page. Some clients would ask for ever after
   // one.
-  if (!page.isFull || end >= numbers.length) return execution.finish(undefined);
+  if (!page.isFull || end >= numbers.length) return { ...execution.finish(undefined), vectors };
   rankings.set(nameText(name), { text: execution.compiled.text, numbers }, numbers.length + 50);
   const order = { value: name, rank: end };
-  return execution.finish(execution.continuationAt({ after: numbers[end - 1] ?? -1, order }));
+  const continuation = execution.continuationAt({ after: numbers[end - 1] ?? -1, order });
+  return { ...execution.finish(continuation), vectors };
 }
 
 function newName({ frame }: Execution): Buffer {
@@ -90,9 +98,9 @@ function nameText(name: Buffer): string {
   return name.toString('latin1');
 }
 
-function remembered({ compiled }: Execution, name: Buffer): Float64Array | undefined {
+function remembered({ compiled }: Execution, name: Buffer): Ranked | undefined {
   const known = rankings.get(nameText(name));
-  return known?.text === compiled.text ? known.numbers : undefined;
+  return known?.text === compiled.text ? { numbers: known.numbers, vectors: NONE_COMPARED } : undefined;
 }
 
 /** Adds the rows of `numbers` from the index `from`; returns the index after the last item consumed. */
@@ -128,18 +136,19 @@ async function rank(
   ranking: Ranking,
   count: number,
   loader: RankedLoader,
-): Promise<Float64Array> {
-  if (count <= 0 || access.kind === 'nothing') return new Float64Array(0);
+): Promise<Ranked> {
+  if (count <= 0 || access.kind === 'nothing')
+    return { numbers: new Float64Array(0), vectors: NONE_COMPARED };
   const isDescending = await execution.evaluate(() => ranking.isDescending(execution.frame));
   const scored = new ScoredItems(execution, ranking, isDescending, count, loader);
   const { vector, texts } = ranking;
   const { meter } = execution;
   const isIndexed =
     vector !== undefined && (await meter.attempt(() => rankByIndex(execution, access, vector, scored)));
-  if (isIndexed) return scored.numbers();
+  if (isIndexed) return scored.ranked();
   const seen = texts && (await rankByWords(execution, access, texts, scored));
   await rankAll(execution, access, scored, seen && { seen, isEnough: () => scored.isFull });
-  return scored.numbers();
+  return scored.ranked();
 }
 
 /**
@@ -276,6 +285,8 @@ async function rankByIndex(
       await execution.pause();
       continue;
     }
+    if (embedding !== undefined)
+      scored.vectors = comparedVectors(embedding, found.vectorCount ?? 0, { ...request, isCertain });
     const fresh = found.numbers.filter((number) => !seen.has(number));
     for (const number of fresh) seen.add(number);
     await scored.add(fresh, gathered ?? UNKNOWN);
@@ -292,6 +303,8 @@ async function rankByIndex(
 
 /** The `countMax` best of the items scored so far. */
 class ScoredItems {
+  /** What a vector index has compared to propose the items. */
+  vectors = NONE_COMPARED;
   readonly countMax: number;
   readonly loader: RankedLoader;
   readonly #execution: Execution;
@@ -392,12 +405,10 @@ class ScoredItems {
     if (this.#best.length > this.countMax) this.#best.length = this.countMax;
   }
 
-  async numbers(): Promise<Float64Array> {
+  async ranked(): Promise<Ranked> {
     await this.#shrink();
-    return new Float64Array(this.#best.map(({ number }) => number).concat(this.#unscored)).slice(
-      0,
-      this.countMax,
-    );
+    const numbers = new Float64Array(this.#best.map(({ number }) => number).concat(this.#unscored));
+    return { numbers: numbers.slice(0, this.countMax), vectors: this.vectors };
   }
 }
 
