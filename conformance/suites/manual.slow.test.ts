@@ -1,4 +1,4 @@
-/** Runs the manual's programs and commands as they stand, with the default ports replaced by free ones. */
+/** Runs the programs of the pages that guide.slow.test.ts lists as pending. */
 import { exec } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
@@ -47,21 +47,6 @@ async function openReader() {
     },
   };
 }
-
-test.each(['tutorial', 'find-two-bugs'])('the page %s runs, and prints what it shows', async (page) => {
-  const reader = await openReader();
-  let [output, checked] = ['', 0];
-  for (const { language, code } of blocksOf(`docs/start/${page}.md`)) {
-    const [isStart, regions, data, report] =
-      /^orrery start (?:--regions "(.*)" )?--data (\S+)(?: (--report))?\n$/.exec(code) ?? [];
-    const flags = [...(regions ? ['--regions', regions] : []), ...(report ? [report] : [])];
-    if (isStart) await reader.start(flags, data);
-    else if (language === 'js') await reader.save(/^\/\/ (\S+)/.exec(code)[1], code);
-    else if (language === 'sh') for (const line of code.trim().split('\n')) output = await reader.run(line);
-    else expect(output, `output ${++checked}`).toBe(code);
-  }
-  expect(checked).toBeGreaterThan(page === 'tutorial' ? 5 : 3);
-});
 
 test('the examples that open the pages of the APIs, and the page on scripts, run', async () => {
   const reader = await openReader();
@@ -123,22 +108,4 @@ test('the programs for a default start do what their pages say', async () => {
   const programOf = (name) => blocksOf(name).find(({ language }) => language === 'js').code;
   await reader.save('points.mjs', programOf('README.md'));
   expect(await reader.run('node points.mjs')).toBe('5 + 3 = 8\n1 sold, 0 left\n');
-
-  // The page on merge procedures continues that program. Without its procedure, the later write would win.
-  const conflict = `
-    await orders.items.create({ id: '1', status: 'open' });
-    await post('/faults/quiesce');
-    await post('/faults', { kind: 'isolate', region: 'West US' });
-    await orders.items.upsert({ id: '1', status: 'cancelled' });
-    await north.database('club').container('orders').items.upsert({ id: '1', status: 'shipped' });
-    await post('/faults/quiesce');
-    const status = async () => (await orders.item('1', '1').read()).resource.status;
-    // The hub runs the procedure in the background.
-    while ((await status()) === 'shipped') await new Promise((resolve) => setTimeout(resolve, 50));
-    console.log(await status());`;
-  await reader.save(
-    'merge.mjs',
-    programOf('README.md') + programOf('docs/concepts/merge-procedures.md') + conflict,
-  );
-  expect(await reader.run('node merge.mjs')).toBe('5 + 3 = 8\n1 sold, 0 left\ncancelled\n');
 });

@@ -1,0 +1,95 @@
+/** Runs the examples of each page of the guide, and compares what they print. `-u` writes that into the page. */
+import { globSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { followPage, isShown, ROOT } from '../harness/guide-reader.ts';
+
+/** The pages that this suite cannot run, each with the reason. */
+const NOT_RUN = {
+  'operating/cluster': 'cluster/documented.test.ts follows it, on machines with etcd and PostgreSQL',
+  'operating/kubernetes': 'it needs Kubernetes',
+};
+
+/** The pages whose examples do not follow the convention yet. */
+const PENDING = [
+  'start/clients',
+  'start/console',
+  'start/data',
+  'start/emulator',
+  'start/failure-lab',
+  'start/file-formats',
+  'start/testing',
+  'apis/cassandra',
+  'apis/change-feed',
+  'apis/gremlin',
+  'apis/indexing',
+  'apis/management',
+  'apis/mongo-change-streams',
+  'apis/mongo-collections',
+  'apis/mongo-diagnostics',
+  'apis/mongo-indexes',
+  'apis/mongo-operators',
+  'apis/mongo-users',
+  'apis/mongo',
+  'apis/nosql',
+  'apis/scripts',
+  'apis/search',
+  'apis/secondary-indexes',
+  'apis/sql-functions',
+  'apis/sql-limits',
+  'apis/sql',
+  'apis/table',
+  'concepts/client-limits',
+  // Concepts and operating.
+  'concepts/conflicts',
+  'concepts/consistency',
+  'concepts/guarantees',
+  'concepts/homes',
+  'concepts/merge-procedures',
+  'concepts/request-units',
+  'concepts/shards',
+  'operating/access',
+  'operating/backup',
+  'operating/cluster-failures',
+  'operating/cluster-sizing',
+  'operating/cluster-upgrades',
+  'operating/damaged-logs',
+  'operating/encryption',
+  'operating/failover',
+  'operating/home-regions',
+  'operating/load-balancers',
+  'operating/object-storage',
+  'operating/operating',
+  'operating/storage',
+  'operating/upgrading',
+  // Monitoring.
+  'operating/monitoring',
+];
+
+const PAGES = globSync('{start,apis,concepts,operating}/*.md', { cwd: join(ROOT, 'docs') })
+  .map((path) => path.slice(0, -'.md'.length))
+  .sort();
+const SKIPPED = [...Object.keys(NOT_RUN), ...PENDING];
+
+test.each(PAGES.filter((page) => !SKIPPED.includes(page)))('%s prints what it shows', async (page) => {
+  const path = join(ROOT, 'docs', `${page}.md`);
+  const { text, outputs } = await followPage(path);
+  expect(outputs, 'examples with their output').toBeGreaterThan(0);
+  await expect(text).toMatchFileSnapshot(path);
+});
+
+test('each page that is left out exists', () => {
+  expect(PAGES).toEqual(expect.arrayContaining(SKIPPED));
+});
+
+test.each([
+  ['a (1)\nb\n', 'a (1)\nb\n', true],
+  ['a\nb\n', 'b\n', false],
+  ['a\nb\n', 'a\n', false],
+  ['took 12 ms\n', 'took … ms\n', true],
+  ['took\n12 ms\n', 'took… ms\n', false],
+  ['a\nb\nc\nd\n', 'a\n…\nd\n', true],
+  ['', 'a\n', false],
+])('the output %j is shown by %j: %s', (printed, shown, expected) => {
+  expect(isShown(printed, shown)).toBe(expected);
+});
