@@ -12,25 +12,19 @@ import {
   assert,
   cloneJson,
   finish,
-  isHeavy,
   type JsonObject,
   murmur3x64Steps,
   parseExact,
-  parseSteps,
   type Steps,
   stringifyJson,
-  stringifySteps,
 } from '../base/index.ts';
 import { compareDots, type Dot, sameDot, unixMs, VersionVector } from '../causality/index.ts';
 import {
   CELLS_PRIORITY,
-  type CellRow,
-  decodeRowSteps,
-  encodeRowSteps,
   etagWithin,
   formatEtag,
   GRACE_SECONDS,
-  joinRowSteps,
+  joinItemSteps,
   ownTtl,
   retentionOf,
   SYSTEM_PROPERTIES,
@@ -251,26 +245,18 @@ function* joinSteps(siblings: readonly StoredPut[]): Steps<StoredPut> {
   const [best] = siblings;
   assert(best !== undefined, 'only existing rows are joined');
   const { dot, time, incarnation, priority } = best;
-  const items: JsonObject[] = [];
-  const rows: CellRow[] = [];
-  for (const { body } of siblings) items.push(yield* parseSteps(asBuffer(body)));
-  for (const item of items) rows.push(yield* decodeRowSteps(item));
-  const { _rid: rid, _self: self } = items[0] as JsonObject;
-  let row = rows[0] as CellRow;
-  for (const other of rows.slice(1)) row = yield* joinRowSteps(row, other);
-  const joined = yield* encodeRowSteps(row);
-  const text = isHeavy(joined)
-    ? yield* stringifySteps(joined, stringifyJson)
-    : Buffer.from(stringifyJson(joined));
+  const { text, row, links } = yield* joinItemSteps(siblings.map(({ body }) => asBuffer(body)));
   const merged = siblings.map((one) => one.dot).sort(compareDots);
-  const body = yield* mergedBody(text, { rid, self }, merged, time);
+  const body = yield* mergedBody(text, links, merged, time);
   yield;
   const nowSeconds = secondsOf(time);
   const { ttl: cellsTtl, isUnindexed } = retentionOf(row, nowSeconds);
   // Only the writers knew the table's grace period, and it shows in the lifetimes that they gave their rows.
   const lifetimes = siblings.map(({ ttl = -1, time }) => (ttl < 0 ? 0 : secondsOf(time) + ttl - nowSeconds));
-  const graceTtl = tombstoneSecondsOf(row, nowSeconds, GRACE_SECONDS);
-  const ttl = cellsTtl < 0 ? cellsTtl : Math.max(cellsTtl, graceTtl, ...lifetimes);
+  const ttl =
+    cellsTtl < 0
+      ? cellsTtl
+      : Math.max(cellsTtl, tombstoneSecondsOf(row, nowSeconds, GRACE_SECONDS), ...lifetimes);
   const put = {
     dot,
     time,

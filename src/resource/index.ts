@@ -37,7 +37,6 @@ export {
   emptyRow,
   GRACE_SECONDS,
   groupOf,
-  joinRowSteps,
   NEVER_DELETED,
   purgeCells,
   putCell,
@@ -56,6 +55,7 @@ export {
   type TokenSchema,
   tokenAdder,
 } from './cells/derived-tokens.ts';
+export { joinItemSteps } from './cells/joined-items.ts';
 export {
   type CellSchema,
   coversRangesOf,
