@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { openApiDeployment } from '../../../kit/api-deployment.ts';
 import { connectMongo } from '../../../kit/mongo-client.ts';
 import { answerOf, COMMANDS, DOCUMENTS, INDEXES } from '../../../kit/mongo-index-cases.mjs';
@@ -39,4 +39,24 @@ describe('a command answers as mongod does, and examines at most twice as much p
     await regions.close();
     expect(regions.failures).toEqual([]);
   });
+});
+
+test('an $or that no index narrows adds no plan to estimate', async () => {
+  const { regions, endpoint } = await openApiDeployment('mongo', { regions: ['A'] });
+  const client = await regions.until(connectMongo(endpoint('A')));
+  const run = (command) => regions.until(client.run(command));
+  await run({
+    createIndexes: 'c',
+    indexes: ['state', 'a', 'b'].map((name) => ({ name, key: { [name]: 1 } })),
+  });
+  await run({ insert: 'c', documents: [1, 2, 3].map((n) => ({ state: 1, a: n, b: n, other: n })) });
+  const scan = vi.spyOn(endpoint('A').engine.items, 'scan');
+  const estimatesFor = async ($or) => {
+    scan.mockClear();
+    expect((await run({ find: 'c', filter: { state: 1, $or } })).cursor.firstBatch).toHaveLength(2);
+    return scan.mock.calls.filter(([{ sorted }]) => sorted?.groups !== undefined).length;
+  };
+  expect(await estimatesFor([{ a: 1 }, { other: 2 }])).toBe(0);
+  expect(await estimatesFor([{ a: 1 }, { b: 2 }])).toBeGreaterThan(0);
+  await regions.close();
 });

@@ -2,7 +2,7 @@
 import type { Steps } from '../../../../base/index.ts';
 import type { IndexTraits } from '../../../../engine/index.ts';
 import type { SortedView } from '../../catalog/sorted-definition.ts';
-import { conjunctionOf } from './conditions.ts';
+import { type Condition, conjunctionOf } from './conditions.ts';
 import { type AccessRequest, accessesOf, type IndexAccess, unionOfAccesses } from './index-access.ts';
 
 export interface Planning extends AccessRequest {
@@ -34,7 +34,9 @@ export function* candidatesOf(planning: Planning, depth = 0): Steps<IndexAccess[
       const isWhole = conjunction.isWhole && conjunction.choices.length === 1;
       const own = conjunctionOf(branch, { conditions: [...conjunction.conditions], choices: [], isWhole });
       const narrow = (yield* candidatesOf({ ...planning, conjunction: own }, depth + 1)).filter(isNarrow);
-      if (narrow.length === 0) break;
+      // If one branch reads all that a plan without the `$or` reads, the union is no better than that plan.
+      const added = own.conditions.slice(conjunction.conditions.length);
+      if (narrow.every((one) => all.some((plain) => hasSameBounds(one, plain, added)))) break;
       const best = narrow.reduce((leader, one) => (meritOf(one) > meritOf(leader) ? one : leader));
       rivals.push([best, ...narrow.filter((one) => one !== best && one.orderedFields >= best.orderedFields)]);
       if (rivals.length % BRANCHES_PER_STEP === 0) yield;
@@ -61,6 +63,17 @@ function dominates(one: IndexAccess, other: IndexAccess): boolean {
   if (one.views[0] === other.views[0]) return false;
   if (one.orderedFields < other.orderedFields || other.views.some(isSubset)) return false;
   return other.boundedFields.every((field) => one.leadingFields.includes(field));
+}
+
+/** Whether a plan with the `added` conditions makes no use of them. */
+function hasSameBounds(one: IndexAccess, plain: IndexAccess, added: readonly Condition[]): boolean {
+  const { views, boundedFields } = one;
+  if (views.length > 1 || views[0] !== plain.views[0]) return false;
+  return (
+    boundedFields.length === plain.boundedFields.length &&
+    boundedFields.every((field) => plain.boundedFields.includes(field)) &&
+    !added.some(({ field }) => boundedFields.includes(field))
+  );
 }
 
 function meritOf({ leadingFields, boundedFields, orderedFields }: IndexAccess): number {
