@@ -51,7 +51,7 @@ const grouped = (v, _id = '$g') => aggregate({ $group: { _id, v } }, { $sort: { 
 const lines = (text) => text.trim().split(/\n\s*| \| /);
 
 const RESULTS = lines(String.raw`
-  undefined | [undefined, , 1] | { a: undefined } | 2 ** 31 | 1.5 | -1 / 0 | 10n | Symbol() | new Set([1])
+  undefined | [null, , 1] | 2 ** 31 | 1.5 | -1 / 0 | 10n | Symbol() | new Set([1])
   NumberInt(3.7) | NumberInt('3') + 1 | String(NumberInt(3)) | NumberLong() | NumberLong(3.7) | NumberLong('x')
   NumberLong(2 ** 63) | String(NumberLong(2 ** 31)) | NumberLong(3) == 3 | NumberLong(3).compare(NumberLong(4))
   (n => [n.top, n.bottom, n.floatApprox, n.exactValueString])(new NumberLong('9007199254740993'))
@@ -67,6 +67,7 @@ const RESULTS = lines(String.raw`
   (n => { let a = 1; while (n--) a = { a }; return a })(90) | ['', 'é', 'x'.repeat(56), 'x'.repeat(200)].map(s => hex_md5(s))
   [Array.sum([1, 2]), Array.avg([1, 2]), Array.stdDev([1, 2]), Array.contains([1], 1), Array.unique([1, 1])]
   [tojson({ a: undefined, b: [1, 'x'], c: {} }), tojson(new Date(0))] | print('x') | typeof db | Object.keys(this)
+  'x'.repeat(17 << 20) | ['x'.repeat(17 << 20)] | Array(17).fill('x'.repeat(1 << 20))
   nope | (() => { throw 1 })() | (() => { throw { code: 11000 } })() | (function f() { f() })()`);
 
 const DOCUMENT_USES = lines(`
@@ -205,6 +206,8 @@ export const COMMANDS = [
   { ...computed('$$two'), let: { two: DOUBLED(1) } },
   { ...find({ _id: 2 }), projection: { r: DOUBLED('$n') } },
   find({ $expr: { $eq: ['$n', DOUBLED(1)] } }),
+  computed({ $map: { input: call('return [undefined, null]'), in: { $type: '$$this' } } }),
+  computed(call('function (x) { return typeof x.a }', call('return { a: undefined }'))),
   { aggregate: 1, pipeline: [{ $documents: call('return [{ a: 1 }]') }], cursor: {} },
   update({ q: { _id: { $gt: 1 } }, u: [{ $set: { r: DOUBLED(DOUBLED('$n')) } }], multi: true }),
   update({ q: { _id: 5 }, u: [{ $set: { r: DOUBLED(4) } }], upsert: true }),

@@ -7,7 +7,7 @@ import { GUEST_LIBRARY } from './guest-library.ts';
 import { GUEST_TYPES } from './guest-types.ts';
 
 /** The codes that the guest reports besides `JSInterpreterFailure`. */
-export const GUEST_ERROR_CODES = [2, 8, 10232, 10270, 10430, 10448, 17279];
+export const GUEST_ERROR_CODES = [2, 8, 10232, 10270, 10334, 10430, 10448, 17260, 17279];
 
 /**
  * Text that does not begin with `function` is a body, whose last statement gives the result if it is an
@@ -123,12 +123,18 @@ function decode(given) {
 /** A number is a double, unless it is whole and stands in a field of a document that held an int. */
 const ENCODING = `
 const DEPTH_MAX = 150;
+const BYTES_MAX = (16 << 20) + (16 << 10);
+/** Of the result's strings. A result that they make too large is refused before it is copied. */
+let textLength;
 const isInt = (value) => typeof value === 'number' && Object.is(value | 0, value);
 
 function encode(value, depth) {
   switch (typeof value) {
-    case 'undefined': return null;
+    case 'undefined': return depth === 0 ? null : ['undefined'];
     case 'string':
+      textLength += value.length;
+      if (textLength > BYTES_MAX) refuse(depth === 0 ? 10334 : 17260, 'The result is too large for BSON');
+      return value;
     case 'boolean': return value;
     case 'number':
       if (Object.is(value, -0)) return ['double', '-0'];
@@ -175,6 +181,7 @@ const FORMS = {
 };
 
 return function ({ form, source, given }) {
+  textLength = 0;
   try {
     return { value: encode(FORMS[form](functionOf(source), decode(given)), 0) };
   } catch (error) {
