@@ -121,7 +121,7 @@ const update = fc.oneof(
 );
 
 /** All that a write logs and returns. */
-function outcomeOf(updater, before) {
+function outcomeOf(updater, before, spell = String) {
   try {
     const { doc: after, isModified, edits, program } = updater.apply(before);
     const isPartial = before instanceof PartialDocument;
@@ -129,7 +129,7 @@ function outcomeOf(updater, before) {
     const sent = [before, after].map((one) => (isPartial ? before.sent(one) : one));
     const whole = isPartial ? before.whole(after) : after;
     const reply = encodeDocument(new Map([['all', [...sent, whole]]])).toString('hex');
-    return { item: item.toString(), isModified, edits, program: program?.(), reply };
+    return { item: spell(item.toString()), isModified, edits, program: program?.(), reply };
   } catch (error) {
     if (!(error instanceof MongoError)) throw error;
     return error.message;
@@ -146,8 +146,14 @@ function compare(text: string, { update: given, arrayFilters = [] }, isComplete:
     fc.pre(false);
   }
   const item = isComplete ? withSystemProperties(Buffer.from(text), SYSTEM) : Buffer.from(text);
-  const decoded = decodeForUpdate(item, topFieldsOf(updater.paths));
-  expect(outcomeOf(updater, decoded)).toEqual(outcomeOf(updater, fromItemText(item.toString())));
+  const decoded = decodeForUpdate(item, topFieldsOf(updater.paths), true);
+  const plain = outcomeOf(updater, fromItemText(item.toString()));
+  expect(outcomeOf(updater, decoded)).toEqual(plain);
+  if (updater.kind === 'operators') {
+    // Without the check of the copied bytes, only the spelling of the item may differ.
+    const unchecked = decodeForUpdate(item, topFieldsOf(updater.paths), false);
+    expect(outcomeOf(updater, unchecked, (one) => toItemText(fromItemText(one)))).toEqual(plain);
+  }
   return decoded instanceof PartialDocument;
 }
 

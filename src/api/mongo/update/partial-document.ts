@@ -4,8 +4,9 @@
  *
  * Replay decodes and encodes the whole document, and must give the same bytes (decision 054). So an item is
  * spliced only if all that is copied is canonical (canonical-text.ts). Any other item is decoded whole.
+ * An update that no region will replay needs no such check: copied bytes decode as they did before.
  */
-import { endOfString, isHeavy, LARGE_TEXT_BYTES, spells, valueIn } from '../../../base/index.ts';
+import { assert, endOfString, isHeavy, LARGE_TEXT_BYTES, spells, valueIn } from '../../../base/index.ts';
 import { systemTailOf } from '../../../resource/index.ts';
 import {
   ANNOTATION,
@@ -34,13 +35,16 @@ type Part = string | { readonly from: number; to: number };
 
 /** Some top-level fields of a stored document. A *version* of it is the result of an update of those. */
 export class PartialDocument extends Map<string, Value> {
+  /** Whether all bytes that a splice copies are known to be canonical. */
+  readonly isCanonical: boolean;
   readonly #item: Buffer;
   readonly #parts: readonly Part[];
   /** The version that was last encoded. */
   #last: { readonly version: Doc; readonly item: Buffer; readonly isWhole: boolean } | undefined;
 
-  constructor(fields: Doc, item: Buffer, parts: readonly Part[]) {
+  constructor(fields: Doc, item: Buffer, parts: readonly Part[], isCanonical: boolean) {
     super();
+    this.isCanonical = isCanonical;
     for (const [field, value] of fields) this.set(field, value);
     this.#item = item;
     this.#parts = parts;
@@ -48,12 +52,16 @@ export class PartialDocument extends Map<string, Value> {
 
   /** Whether a replacement differs from the stored document. It then counts as a version. */
   differsFrom(replacement: Doc): boolean {
+    assert(this.isCanonical, 'only canonical items are compared by their bytes');
     const item = toItemBytes(replacement);
     this.#last = { version: replacement, item, isWhole: true };
     return !item.equals(this.#spliced(this));
   }
 
-  /** The same bytes as `toItemBytes(whole(version))`. Undefined if the version is too large for one step. */
+  /**
+   * The item of `whole(version)`; if `isCanonical`, the bytes of `toItemBytes`. Undefined if the version is
+   * too large for one step.
+   */
   itemOf(version: Doc): Buffer | undefined {
     if (this.#last?.version !== version) {
       if (isHeavy(version)) return undefined;
@@ -114,11 +122,15 @@ function memberOf(field: string, version: Doc): string {
 }
 
 /** The `_id` and the top-level `fields` of a stored item, or its whole document if it cannot be spliced. */
-export function decodeForUpdate(item: Buffer, fields: ReadonlySet<string>): Doc {
-  return partialDocumentOf(item, fields) ?? fromItemText(item.toString());
+export function decodeForUpdate(item: Buffer, fields: ReadonlySet<string>, mustBeCanonical: boolean): Doc {
+  return partialDocumentOf(item, fields, mustBeCanonical) ?? fromItemText(item.toString());
 }
 
-function partialDocumentOf(item: Buffer, fields: ReadonlySet<string>): PartialDocument | undefined {
+function partialDocumentOf(
+  item: Buffer,
+  fields: ReadonlySet<string>,
+  mustBeCanonical: boolean,
+): PartialDocument | undefined {
   if (!spells(item, 0, OPENING)) return undefined;
   const reader = new CanonicalReader(item);
   const tail = systemTailOf(item);
@@ -133,7 +145,7 @@ function partialDocumentOf(item: Buffer, fields: ReadonlySet<string>): PartialDo
     const name = valueIn(item, at + 1, endOfString(item, at + 1)) as string;
     const field = fieldName(name);
     const isDecoded = field === '_id' || fields.has(field);
-    const to = reader.endOfMember(at + 1, isDecoded);
+    const to = reader.endOfMember(at + 1, isDecoded || !mustBeCanonical);
     if (to < 0 || itemName(field, true) !== name) return undefined;
     const last = parts.at(-1);
     if (isDecoded) {
@@ -143,5 +155,7 @@ function partialDocumentOf(item: Buffer, fields: ReadonlySet<string>): PartialDo
     else parts.push({ from: at, to });
     at = to;
   }
-  return at === end ? new PartialDocument(fromItem(JSON.parse(`${decoded}}`)), item, parts) : undefined;
+  return at === end
+    ? new PartialDocument(fromItem(JSON.parse(`${decoded}}`)), item, parts, mustBeCanonical)
+    : undefined;
 }

@@ -71,7 +71,7 @@ export async function writeMatches(
       if (before === undefined) return 'keep';
       if (typeof updater === 'string') return updater;
       update = updater.apply(before);
-      return decisionOf(query, update);
+      return decisionOf(query, before, update);
     };
     await modifyDocument(operation, collection, key, decide, {
       retry,

@@ -5,12 +5,12 @@ import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, doc, fromItemText, type MaybeValue } from '../bson/index.ts';
 import { type Collection, type DocumentKey, UNSHARDED } from '../catalog/collection.ts';
 import type { Query } from '../query/query.ts';
-import type { Updater } from '../update/index.ts';
+import { PartialDocument, type Updater } from '../update/index.ts';
 import { type Effect, NO_DOCUMENT, type PointWrite, type StatementsMax } from './blocks.ts';
 import { changeOf, type Decision, putOf, withId } from './documents.ts';
 import { duplicateKey } from './duplicate-key.ts';
 import { searchedIndexOf, upsertOperators } from './merge-edits.ts';
-import { writeDecoderOf } from './update-decoder.ts';
+import { mayBeReplayed, writeDecoderOf } from './update-decoder.ts';
 
 /** The result of a statement of `update` or `delete`. */
 export interface Counts {
@@ -40,13 +40,12 @@ export function describeUpsert(before: Doc | undefined, after: Doc | undefined):
 
 export function decisionOf(
   { operation, collection, options }: Query,
+  before: Doc,
   update: ReturnType<Updater['apply']>,
 ): Decision {
   const { edits, isUpdate } = update;
-  const { account } = operation.services.engine;
-  // A region may join before a transaction commits.
-  const mayMerge =
-    account.multipleWriteRegions && (account.regions.length > 1 || operation.transaction !== undefined);
+  // The account may have gained its second region since the document was decoded.
+  const mayMerge = mayBeReplayed(operation) && !(before instanceof PartialDocument && !before.isCanonical);
   const program = mayMerge ? update.program?.() : undefined;
   const searchedKey = program && collection && searchedIndexOf(options.filter, collection);
   if (update.isModified) return { document: update.doc, edits, program, isUpdate, searchedKey };
@@ -79,7 +78,7 @@ export function pointWriteOf(
       };
     const update = updater.apply(current);
     if (collection.shardKey !== undefined && !hasKey(collection, update.doc, key)) return undefined;
-    const change = changeOf(operation, collection, decisionOf(query, update), current, query.guard);
+    const change = changeOf(operation, collection, decisionOf(query, current, update), current, query.guard);
     return { change, document: update.doc, result: { matched: 1, modified: Number(update.isModified) } };
   };
   return { key, decide: (body) => operation.evaluator.ifQuick(decide, body) };

@@ -3,6 +3,7 @@ import { LARGE_TEXT_BYTES } from '../../../base/index.ts';
 import { type Doc, fromItemSteps, isDoc } from '../bson/index.ts';
 import type { Collection } from '../catalog/collection.ts';
 import type { Index } from '../catalog/index-definition.ts';
+import type { Operation } from '../operation.ts';
 import { filterFields } from '../query/covered-fields.ts';
 import type { Query } from '../query/query.ts';
 import { decoderOf, type RowDecoder, topFieldsOf } from '../query/row-matcher.ts';
@@ -23,7 +24,7 @@ const checkedPaths = new WeakMap<Collection, Paths>();
  * document before or after an update.
  */
 export function writeDecoderOf(
-  { collection, testedFields }: Query,
+  { operation, collection, testedFields }: Query,
   updater: Updater | 'delete' | 'expire',
   returned: readonly string[] = [],
 ): WriteDecoder | undefined {
@@ -34,10 +35,17 @@ export function writeDecoderOf(
   if (checked === undefined || updater.paths === undefined) return undefined;
   const fields = topFieldsOf([...testedFields, ...checked, ...updater.paths, ...returned]);
   return {
-    decode: (item) => decodeForUpdate(item, fields),
+    decode: (item) => decodeForUpdate(item, fields, updater.kind !== 'operators' || mayBeReplayed(operation)),
     isSlow: (item) => item.length >= LARGE_TEXT_BYTES,
     steps: fromItemSteps,
   };
+}
+
+/** Whether other regions may have to replay the command's updates. */
+export function mayBeReplayed({ services, transaction }: Operation): boolean {
+  const { multipleWriteRegions, regions } = services.engine.account;
+  // A region may join before a transaction commits.
+  return multipleWriteRegions && (regions.length > 1 || transaction !== undefined);
 }
 
 /** What `putOf` reads of a document, and `asDuplicateKey`. */
