@@ -18,6 +18,7 @@ import type { Services } from './operation.ts';
 import { ClusterClock } from './session/cluster-time.ts';
 import { settleAbandoned } from './session/commit-outcome.ts';
 import { Cursors } from './session/cursors.ts';
+import { KeyTurns, type TurnMessage } from './session/key-turns.ts';
 import { NextAttempts } from './session/next-attempts.ts';
 import { Provisionals } from './session/provisionals.ts';
 import { SESSION_TIMEOUT_MINUTES, Sessions } from './session/sessions.ts';
@@ -65,6 +66,7 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     capped: new CappedTrimmer(),
     cursors,
     forwardedTransactions: new Map(),
+    keyTurns: new KeyTurns(context),
     monitors: new Monitors(runtime, nodes),
     nextAttempts: new NextAttempts(),
     sessions,
@@ -86,7 +88,8 @@ export function createMongoApi(context: ApiContext): ConnectionApi {
     runStatement: (statement) => runStatement(services, statement),
     handOver: () => moveCursors(services, cursors).then(() => awaitTransactions(services, sessions)),
     answerNode(message) {
-      const sent = message as KeyedMessage | NodeMessage;
+      const sent = message as KeyedMessage | TurnMessage | NodeMessage;
+      if (sent.kind === 'takeTurn' || sent.kind === 'endTurn') return services.keyTurns.answer(sent);
       return sent.kind === 'write' || sent.kind === 'kill'
         ? keyedWrites.answer(sent)
         : answerNode(services, sent);

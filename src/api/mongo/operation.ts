@@ -49,6 +49,7 @@ import {
   timestampOf,
 } from './session/cluster-time.ts';
 import type { CursorSource } from './session/cursor-source.ts';
+import type { KeyTurns } from './session/key-turns.ts';
 import type { NextAttempts } from './session/next-attempts.ts';
 import type { Provisionals } from './session/provisionals.ts';
 import type { AnsweringShards } from './session/snapshot-company.ts';
@@ -75,6 +76,7 @@ export interface Services extends Omit<ApiContext, 'nodes'> {
   readonly cursors: CursorTable;
   /** By session: its latest transaction, if that runs in another region. */
   readonly forwardedTransactions: Map<string, ForwardedTransaction>;
+  readonly keyTurns: KeyTurns;
   readonly monitors: Monitors;
   readonly nextAttempts: NextAttempts;
   readonly nodes: RegionNodes;

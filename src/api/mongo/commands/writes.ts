@@ -14,7 +14,7 @@ import { reasonOfDelete, reasonOfFindAndModify, reasonOfUpdate } from '../write/
 import { InsertQueue, independenceOf } from '../write/independence.ts';
 import { insert } from '../write/insert.ts';
 import { SearchAhead } from '../write/joint-search.ts';
-import { lookAhead, queueOf } from '../write/look-ahead.ts';
+import { lookAhead } from '../write/look-ahead.ts';
 import { type Selection, upsert, writeMatches } from '../write/matches.ts';
 import { BLOCK_STATEMENTS, type Counts, describeUpsert, type WriteStatement } from '../write/point-writes.ts';
 import { earlierAttempt, RetryableStatement } from '../write/retry.ts';
@@ -98,7 +98,6 @@ function blockRulesOf(operation: Operation, compile: typeof deleteOf): BlockRule
       return isCurrent ? { collection: query.collection, query, updater, isMulti, isUpsert } : undefined;
     },
     locate: lookAhead,
-    queueOf,
   };
 }
 

@@ -7,7 +7,6 @@
  * - In an unordered batch, other neighbours run concurrently if they are independent (independence.ts).
  */
 import { mayShareEntries } from '../../../account/index.ts';
-import type { SerialQueue } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection, Namespace } from '../catalog/collection.ts';
@@ -37,13 +36,7 @@ export interface BlockRules<Result, Prepared = PointWrite<Result>, Statement = D
   /** Undefined if the statement has to run alone after all. It may also throw the statement's error. */
   prepare(statement: Statement, collection: Collection): Prepared | undefined;
   /** The writes of the leading statements of a window, whose first is at the position `start`. */
-  locate(
-    prepared: Prepared[],
-    start: number,
-    isOrdered: boolean,
-  ): PointWrite<Result>[] | Promise<PointWrite<Result>[]>;
-  /** For an unordered window that must not be located while another one is written. */
-  queueOf?(prepared: Prepared[]): SerialQueue | undefined;
+  locate(prepared: Prepared[], start: number): PointWrite<Result>[] | Promise<PointWrite<Result>[]>;
   /** Called once for each statement that has ended in a block. */
   noteOutcome?(outcome: Outcome<Result>): void;
 }
@@ -187,17 +180,21 @@ export class Batch<Result, Statement = Doc> {
     const outcomes = new Map<number, Outcome<Result>>();
     const window = { operation, collection, statementsMax, retry: this.#retry, isOrdered, outcomes };
     const writes: Placed<Result>[] = [];
-    const write = async (): Promise<void> => {
-      for (const located of await rules.locate(prepared, start, isOrdered)) {
-        const one = unlessInvalid(() => placed(window, start + writes.length, located));
+    const { runtime, keyTurns } = operation.services;
+    const searchedMs = runtime.monotonicMs();
+    const located = await rules.locate(prepared, start);
+    const write = async (isOutdated: boolean): Promise<void> => {
+      const current = isOutdated ? await rules.locate(prepared.slice(0, located.length), start) : located;
+      for (const found of current) {
+        const one = unlessInvalid(() => placed(window, start + writes.length, found));
         if (one === undefined) break;
         writes.push(one);
       }
       await runBlocks(window, writes);
     };
-    const queue = isOrdered ? undefined : rules.queueOf?.(prepared);
+    const keys = located.flatMap(({ racedKey }) => racedKey ?? []);
     try {
-      await (queue?.take(write) ?? write());
+      await (keys.length === 0 ? write(false) : keyTurns.during(collection, keys, searchedMs, write));
     } finally {
       for (const [at, outcome] of outcomes) {
         if ('result' in outcome) this.results.set(at, outcome.result);

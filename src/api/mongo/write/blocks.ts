@@ -22,6 +22,7 @@ import { type Doc, MongoError } from '../bson/index.ts';
 import type { Collection, DocumentKey } from '../catalog/collection.ts';
 import { isEngineError } from '../error-reply.ts';
 import type { Operation } from '../operation.ts';
+import type { RacedKey } from '../session/key-turns.ts';
 import { asDuplicateKey } from './duplicate-key.ts';
 import { throughOverload } from './overload.ts';
 import { encodeResult, isLogged } from './retry.ts';
@@ -59,6 +60,8 @@ export interface PointWrite<Result> {
   readonly onMiss?: (() => void) | undefined;
   /** The attempt claim under which the statement has found no earlier attempt; see retry.ts. */
   readonly claim?: number | undefined;
+  /** Set if it inserts a key whose turn it needs. */
+  readonly racedKey?: RacedKey | undefined;
 }
 
 /** Other requests wait for a block, so it must be small. */

@@ -8,14 +8,12 @@
  * A result holds until the statement's turn, unless an earlier statement gives the key to another document,
  * or the document that was found has lost it. The block notices either, and ends before that statement.
  *
- * Only a unique index notices that another client has inserted a key meanwhile. Without one, concurrent bulk
- * writes would each insert it. So an ordered upsert without a match then runs alone. Unordered ones would run
- * concurrently even so, and their windows take turns within the process.
+ * A unique index notices that another client has inserted a key meanwhile. Without one, the window takes the
+ * key's turn (session/key-turns.ts).
  *
  * A search would add half to the cost of a bulk load. So once it has found nothing for upserts by a unique
  * index, the next ones *guess* that they have no match. If one has, its insert fails, and the guessing ends.
  */
-import { SerialQueue } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import { samePartitionKey } from '../../../resource/index.ts';
 import { type Doc, isDoc, MongoError } from '../bson/index.ts';
@@ -28,7 +26,7 @@ import { NO_DOCUMENT, type PointWrite } from './blocks.ts';
 import { firstKeys, namesOneId } from './matches.ts';
 import { type Counts, pointWriteOf, unmatchedWriteOf, type WriteStatement } from './point-writes.ts';
 import { AlreadyExecuted, RetryableStatement } from './retry.ts';
-import { type KeyKind, type SoughtKey, soughtKeyOf } from './sought-keys.ts';
+import { type KeyKind, racedKeyOf, type SoughtKey, soughtKeyOf } from './sought-keys.ts';
 
 /** Fewer statements search on their own, and can stop at their first match. */
 const JOINT_QUERIES_MIN = 8;
@@ -38,7 +36,6 @@ const SEARCHES_AT_ONCE = 32;
 
 /** The collections whose upserts guess. */
 const loading = new WeakSet<Collection>();
-const queues = new WeakMap<Collection, SerialQueue>();
 
 /** A statement of the window. */
 interface Entry {
@@ -50,22 +47,10 @@ interface Entry {
   claim?: number | undefined;
 }
 
-/** The queue in which an unordered window waits, if it may insert a key that no unique index guards. */
-export function queueOf(statements: readonly WriteStatement[]): SerialQueue | undefined {
-  const racing = statements.find(
-    ({ collection, query, isUpsert }) =>
-      isUpsert &&
-      query.plan?.key === undefined &&
-      !isGuarded(collection, { fields: [...query.options.filter.keys()], queries: [query] }),
-  );
-  return racing && queues.getOrInsertComputed(racing.collection, () => new SerialQueue());
-}
-
 /** The writes of the leading statements. `start` is the position of the first in its command. */
 export async function lookAhead(
   statements: readonly WriteStatement[],
   start: number,
-  isOrdered: boolean,
 ): Promise<PointWrite<Counts>[]> {
   const kinds = new Map<string, KeyKind>();
   const entries: Entry[] = [];
@@ -80,14 +65,14 @@ export async function lookAhead(
   const { collection } = first;
   const isLoad = kinds.size === 1 && statements.every(({ isUpsert }) => isUpsert);
   for (const kind of kinds.values()) {
-    const mayGuess = isLoad && collection.shardKey === undefined && isGuarded(collection, kind);
+    const mayGuess = isLoad && collection.shardKey === undefined && kind.isGuardedIn(collection);
     kind.isGuessed = mayGuess && loading.has(collection);
     if (kind.isGuessed) for (const key of kind.keys.values()) key.holders = [];
     else await unlessFailed(searchJointly(collection, kind));
     if (mayGuess && kind.keys.values().every(({ holders }) => holders?.length === 0)) loading.add(collection);
   }
   const found = await searchEach(beforeRepeatedSearch(entries), start);
-  const window = new KeyedWindow([...kinds.values()], isOrdered);
+  const window = new KeyedWindow([...kinds.values()]);
   const writes: PointWrite<Counts>[] = [];
   for (const [at, entry] of found.entries()) {
     if (at % SEARCHES_AT_ONCE === 0) await first.query.operation.pause();
@@ -111,19 +96,6 @@ function unlessFailed(search: Promise<boolean>): Promise<boolean> {
       return false;
     throw error;
   });
-}
-
-/** Whether a unique index refuses a second document with any key of the kind. */
-function isGuarded(
-  { indexes, shardKey, collation }: Collection,
-  { fields, queries }: Pick<KeyKind, 'fields' | 'queries'>,
-): boolean {
-  if ((collation ?? queries[0]?.options.context.collation) !== undefined) return false;
-  if (shardKey !== undefined && !fields.includes(shardKey)) return false;
-  return indexes.some(
-    (index) =>
-      index.isUnique && !index.partialFilter && index.fields.every((field) => fields.includes(field)),
-  );
 }
 
 /** Whether a joint search reads no shard and no document that the statements' own searches would spare. */
@@ -209,12 +181,10 @@ async function search(entry: Entry, position: number): Promise<boolean> {
 /** Makes the writes of a window, and has each check that the result of its search still holds. */
 class KeyedWindow {
   readonly #kinds: readonly KeyKind[];
-  readonly #isOrdered: boolean;
   readonly #decoder: RowDecoder;
 
-  constructor(kinds: readonly KeyKind[], isOrdered: boolean) {
+  constructor(kinds: readonly KeyKind[]) {
     this.#kinds = kinds;
-    this.#isOrdered = isOrdered;
     this.#decoder = new RowDecoder(
       new Set(kinds.flatMap(({ paths }) => paths.map(([top]) => top as string))),
     );
@@ -236,7 +206,9 @@ class KeyedWindow {
       }
       return effect;
     };
-    return { key: write.key, decide, onMiss: write.onMiss, claim };
+    const isInsert = key !== undefined && write.onMiss !== undefined;
+    const racedKey = isInsert ? racedKeyOf(statement.collection, statement.query, key) : undefined;
+    return { key: write.key, decide, onMiss: write.onMiss, claim, racedKey };
   }
 
   #soughtWriteOf({ statement, matches }: Entry, key: SoughtKey, at: number): PointWrite<Counts> | undefined {
@@ -261,7 +233,6 @@ class KeyedWindow {
     key: SoughtKey,
     at: number | undefined,
   ): PointWrite<Counts> | undefined {
-    if (this.#isOrdered && statement.isUpsert && !isGuarded(statement.collection, key.kind)) return undefined;
     const onMiss = () => void loading.delete(statement.collection);
     const write = unmatchedWriteOf(statement, onMiss);
     if (write === undefined || write.key.id === NO_DOCUMENT || at === undefined) return write;

@@ -9,7 +9,7 @@ import { ordered } from '../query/ordering.ts';
 import { Query } from '../query/query.ts';
 import { topFieldsOf } from '../query/row-matcher.ts';
 import type { Updater } from '../update/index.ts';
-import { Batch, type BlockRules, settleAll } from './batch.ts';
+import { Batch, type BlockRules, settleAll, unlessInvalid } from './batch.ts';
 import type { PointWrite, StatementsMax } from './blocks.ts';
 import { type Decision, insertDocument, modifyDocument, withId } from './documents.ts';
 import type { InsertTurn } from './independence.ts';
@@ -17,6 +17,7 @@ import type { JointSearch } from './joint-search.ts';
 import { upsertOperators } from './merge-edits.ts';
 import { type Counts, decisionOf, pointWriteOf } from './point-writes.ts';
 import type { RetryableStatement } from './retry.ts';
+import { racedKeyOf, soughtKeyOf } from './sought-keys.ts';
 import { writeDecoderOf } from './update-decoder.ts';
 
 const BLOCK_DOCUMENTS: StatementsMax = { shared: 64, own: 64 };
@@ -196,14 +197,15 @@ async function writeFirst(
   }
 }
 
-/** Inserts if nothing matches. An upsert that loses the race for a unique key updates the winner. */
+/** Inserts if nothing matches. An upsert that loses the race for a key updates the winner. */
 export async function upsert(query: Query, updater: Updater, selection: Selection): Promise<WriteOutcome> {
+  const { operation, options } = query;
+  const { catalog, newObjectId, runtime, keyTurns } = operation.services;
+  const searchedMs = runtime.monotonicMs();
   const isAbsent = selection.search !== undefined && (await selection.search.findsNothing(query));
   const outcome = isAbsent ? { matched: 0, modified: 0 } : await writeMatches(query, updater, selection);
   if (outcome.matched > 0) return outcome;
   await selection.turn?.take();
-  const { operation, options } = query;
-  const { catalog, newObjectId } = operation.services;
   let after: Doc;
   let hasNewId = false;
   const newId = () => {
@@ -219,25 +221,43 @@ export async function upsert(query: Query, updater: Updater, selection: Selectio
     throw error;
   }
   const collection = await catalog.ensure(selection.namespace ?? operation.namespace);
+  const isNew = isAbsent && hasNewId;
+  const insert = async (isOutdated: boolean): Promise<WriteOutcome> => {
+    const found = isOutdated ? await writeMatches(queryIn(collection, query), updater, selection) : outcome;
+    return found.matched > 0
+      ? found
+      : insertUpserted(query, updater, selection, { collection, after, isNew });
+  };
+  // A transaction searches its snapshot, so a second search would find nothing either.
+  const mayRace = operation.transaction === undefined && query.plan?.key === undefined;
+  const sought = mayRace ? unlessInvalid(() => soughtKeyOf(query, new Map())) : undefined;
+  const raced = sought && racedKeyOf(collection, query, sought);
+  return raced === undefined ? insert(false) : keyTurns.during(collection, [raced], searchedMs, insert);
+}
+
+/** The same query anew. Its collection may not have existed. */
+function queryIn(collection: Collection, { operation, options, guard }: Query): Query {
+  return Object.assign(new Query(operation, collection, options), { guard });
+}
+
+async function insertUpserted(
+  query: Query,
+  updater: Updater,
+  selection: Selection,
+  { collection, after, isNew }: { collection: Collection; after: Doc; isNew: boolean },
+): Promise<WriteOutcome> {
+  const { operation, options, guard } = query;
   try {
     const described = operation.evaluator.runAtOnce(
       (filter) => upsertOperators(operation, filter, collection, updater, after),
       options.filter,
     );
     const operators = described instanceof Promise ? await described : described;
-    const { guard } = query;
-    await insertDocument(
-      operation,
-      collection,
-      after,
-      { retry: selection.retry, guard, isNew: isAbsent && hasNewId },
-      operators,
-    );
-    return { ...outcome, after };
+    await insertDocument(operation, collection, after, { retry: selection.retry, guard, isNew }, operators);
+    return { matched: 0, modified: 0, after };
   } catch (error) {
     if (!(error instanceof MongoError) || error.code !== CODES.DuplicateKey) throw error;
-    const again = Object.assign(new Query(operation, collection, options), { guard: query.guard });
-    const retried = await writeMatches(again, updater, {
+    const retried = await writeMatches(queryIn(collection, query), updater, {
       ...selection,
       duplicate: collection.keyOf(after),
     });

@@ -2,11 +2,13 @@
  * The values by which the statements of a write window search. A statement's *sought key* is the values that
  * its filter demands by equality, such as a product's number. Only a document with that key can match.
  */
+import { hashText } from '../../../base/index.ts';
 import { type Doc, doc, isDoc, isNullish, keyOf, type MaybeValue, Regex, type Value } from '../bson/index.ts';
-import type { DocumentKey } from '../catalog/collection.ts';
+import { type Collection, type DocumentKey, UNSHARDED } from '../catalog/collection.ts';
 import type { Context } from '../expression/index.ts';
 import { compileFilter, isOperatorDoc, type Matcher } from '../match/index.ts';
 import type { Query } from '../query/query.ts';
+import type { RacedKey } from '../session/key-turns.ts';
 import { equalitiesOf } from '../update/index.ts';
 
 /** What the statements with one sought key know of it. */
@@ -48,6 +50,17 @@ export class KeyKind {
   get filter(): Doc {
     const valuesAt = (at: number) => new Set(this.keys.values().map(({ values }) => values[at] as Value));
     return new Map(this.fields.map((field, at) => [field, doc({ $in: [...valuesAt(at)] })]));
+  }
+
+  /** Whether a unique index refuses a second document with any of the keys. */
+  isGuardedIn({ indexes, shardKey, collation }: Collection): boolean {
+    const { fields } = this;
+    if ((collation ?? this.#context.collation) !== undefined) return false;
+    if (shardKey !== undefined && !fields.includes(shardKey)) return false;
+    return indexes.some(
+      (index) =>
+        index.isUnique && !index.partialFilter && index.fields.every((field) => fields.includes(field)),
+    );
   }
 
   add(query: Query, values: readonly Value[]): SoughtKey {
@@ -104,4 +117,18 @@ export function soughtKeyOf(query: Query, kinds: Map<string, KeyKind>): SoughtKe
   const kind = kinds.get(name) ?? new KeyKind([...equalities.values().map(({ parts }) => parts)], context);
   kinds.set(name, kind);
   return kind.add(query, [...equalities.values().map(({ value }) => value)]);
+}
+
+/** The turn that an upsert needs to insert its sought key. Undefined if a unique index guards that. */
+export function racedKeyOf(
+  collection: Collection,
+  { options, plan }: Query,
+  { kind, values }: SoughtKey,
+): RacedKey | undefined {
+  if (kind.isGuardedIn(collection)) return undefined;
+  const parts = kind.fields.map((field, at) => `${field} ${keyOf(values[at], options.context.collation)}`);
+  return {
+    hash: hashText(`${collection.record.rid} ${parts.sort()}`),
+    partitionKey: plan?.partitionKey ?? UNSHARDED,
+  };
 }

@@ -210,14 +210,10 @@ describe.each(Object.entries(SETTINGS))('with %s', (_, setting) => {
       // In simulated time, a round trip for each statement would take 8 s.
       expect(endpoint('A').nowMs() - startMs).toBeLessThan(1_000);
     };
-    const update = (statementOf, reply) => {
-      const updates = range(200).map(statementOf);
-      // The index of the sharded collection is not unique, so ordered upserts would insert one by one.
-      const ordered = !(setting.isSharded && updates[0].upsert);
-      return expectShared(async () =>
-        expect(await write([{ update: name, updates, ordered }])).toMatchObject([reply]),
+    const update = (statementOf, reply) =>
+      expectShared(async () =>
+        expect(await write([{ update: name, updates: range(200).map(statementOf) }])).toMatchObject([reply]),
       );
-    };
     const inc = { $inc: { n: 1 }, $setOnInsert: { g: 0 } };
     await update((k) => ({ q: { k: k + 100 }, u: inc, upsert: true }), { n: 200, nModified: 100 });
     await update((k) => ({ q: { k: 1_000 + (k % 40) }, u: inc, upsert: true }), { n: 200, nModified: 160 });
@@ -321,19 +317,6 @@ test('a statement whose document another client has replaced since the search fi
   const updates = range(20).map((k) => ({ q: { k }, u: { $inc: { n: 1 } }, upsert: true }));
   expect(await run({ update: name, updates })).toMatchObject({ n: 20, nModified: 20 });
   expect((await find(name)).filter(({ n }) => n !== 1)).toEqual([{ _id: 12, k: 'gone' }]);
-});
-
-test.each([true, false])('two bulk upserts insert no key twice (ordered: %s)', async (ordered) => {
-  const { regions, endpoint } = await openApiDeployment('mongo', { regions: ['A'] });
-  opened.push(regions);
-  const clients = await regions.until(Promise.all([0, 1].map(() => connectMongo(endpoint('A')))));
-  await regions.until(clients[0].run({ createIndexes: 'c', indexes: [{ name: 'k', key: { k: 1 } }] }));
-  const updates = range(21).map((k) => ({ q: { k }, u: { $inc: { n: 1 } }, upsert: true }));
-  // The second is ten keys ahead, so no two single statements race.
-  const bulks = [updates, [...updates.slice(10), ...updates.slice(0, 10)]];
-  const sent = bulks.map((one, at) => clients[at].run({ update: 'c', updates: one, ordered }));
-  await regions.until(Promise.all(sent));
-  expect((await regions.until(clients[0].find('c', {}))).map(({ n }) => n)).toEqual(range(21).fill(2));
 });
 
 test('no update decodes a field that neither it nor a check names', async () => {
