@@ -490,37 +490,49 @@ describe('pages', () => {
   });
 
   test('each guarantee quotes three words or more from the title of a test', () => {
-    const rows =
-      readFileSync(join(ROOT, 'docs/concepts/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
+    const rows = readFileSync(join(ROOT, 'test/guarantees.md'), 'utf8').match(/^\| (?!Event).*/gm) ?? [];
     const untested = rows.filter((row) => {
-      const [, title = '', path] = /\| \[([^\]]+)\]\(\.\.\/\.\.\/(\S+)\) \|$/.exec(row) ?? [];
+      const [, title = '', path] = /\| \[([^\]]+)\]\((\S+)\) \|$/.exec(row) ?? [];
       return (
         path === undefined ||
         title.split(' ').length < 3 ||
-        !titlesIn(path).some((one) => one.includes(title))
+        !titlesIn(join('test', path)).some((one) => one.includes(title))
       );
     });
     expect(rows.length).toBeGreaterThan(30);
     expect(untested).toEqual([]);
   });
 
-  test('docs/internals/decisions/README.md lists every decision', async () => {
-    const titles = pages.flatMap(({ path, text }) => {
+  test('docs/internals/decisions/README.md lists every decision under its modules', async () => {
+    const entries = new Map<string, string>();
+    for (const { path, text } of pages) {
       const [, name, number] = /^docs\/internals\/decisions\/((\d{3})-[a-z0-9-]+\.md)$/.exec(path) ?? [];
-      if (name === undefined) return [];
+      if (name === undefined) continue;
       const title = /^# (\d{3}) (.+)\n/.exec(text);
       expect(title?.[1], `the title of ${path} begins with its number`).toBe(number);
-      return [`* ${number} [${title?.[2]}](${name})`];
-    });
+      entries.set(number, `* ${number} [${title?.[2]}](${name})`);
+    }
+    const architecture = readFileSync(join(ROOT, 'docs/ARCHITECTURE.md'), 'utf8');
+    const modules = [...architecture.matchAll(/^\| `(\w+)` \|.*\| (\d{3}(?:, \d{3})*) \|$/gm)].map(
+      ([, name, numbers]) => ({ name, numbers: numbers.split(', ') }),
+    );
+    expect(new Set(modules.flatMap(({ numbers }) => numbers)), "ARCHITECTURE.md's table of modules").toEqual(
+      new Set(entries.keys()),
+    );
     const page = [
       '# Decisions',
       '',
       'Each page gives a problem, the design that solves it, and the rejected alternatives. A design that lies in one',
       'or two source files has no page: their head comments explain it. Source comments cite a page by its number,',
-      'which never changes. `npx vitest run --project tidy -u` regenerates this list.',
+      'which never changes, so the numbers have gaps. A decision that spans modules stands under each.',
+      '`npx vitest run --project tidy -u` regenerates this list from the [table of modules](../../ARCHITECTURE.md#modules).',
       '',
-      ...titles.sort(),
-      '',
+      ...modules.flatMap(({ name, numbers }) => [
+        `## ${name}`,
+        '',
+        ...numbers.map((n) => entries.get(n)),
+        '',
+      ]),
     ].join('\n');
     await expect(page).toMatchFileSnapshot(
       relative(dirname(fileURLToPath(import.meta.url)), join(ROOT, 'docs/internals/decisions/README.md')),

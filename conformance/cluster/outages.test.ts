@@ -1,6 +1,6 @@
 /**
  * Measures what each event of outages/events.ts costs default clients, and prints the table of
- * docs/operating/cluster-failures.md. `OUTAGES` has the names of events and set-ups; without any, all run.
+ * docs/reference/failures.md. `OUTAGES` has the names of events and set-ups; without any, all run.
  */
 import { execSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

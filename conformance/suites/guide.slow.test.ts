@@ -7,6 +7,8 @@ import { followPage, isShown, ROOT } from '../harness/guide-reader.ts';
 /** The pages that this suite cannot run, each with the reason. */
 const NOT_RUN = {
   'operating/cluster': 'cluster/documented.test.ts follows it, on machines with etcd and PostgreSQL',
+  'operating/cluster-failures': 'it needs those machines too, and cluster/faults.test.ts causes its failures',
+  'operating/object-storage': 'it needs PostgreSQL and a store, as cluster/objects.test.ts has them',
   'operating/kubernetes': 'it needs Kubernetes',
 };
 
@@ -40,29 +42,6 @@ const PENDING = [
   'apis/sql',
   'apis/table',
   'concepts/client-limits',
-  // Concepts and operating.
-  'concepts/conflicts',
-  'concepts/consistency',
-  'concepts/guarantees',
-  'concepts/homes',
-  'concepts/merge-procedures',
-  'concepts/request-units',
-  'concepts/shards',
-  'operating/access',
-  'operating/backup',
-  'operating/cluster-failures',
-  'operating/cluster-sizing',
-  'operating/cluster-upgrades',
-  'operating/damaged-logs',
-  'operating/encryption',
-  'operating/failover',
-  'operating/home-regions',
-  'operating/load-balancers',
-  'operating/object-storage',
-  'operating/operating',
-  'operating/storage',
-  'operating/upgrading',
-  // Monitoring.
   'operating/monitoring',
 ];
 

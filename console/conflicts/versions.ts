@@ -12,7 +12,7 @@ export interface Origin {
   timeMs: number;
 }
 
-/** An entry of the conflicts feed with its details; see docs/concepts/conflicts.md. */
+/** An entry of the conflicts feed with its details; see docs/reference/merge-rules.md. */
 export interface Conflict {
   id: string;
   content: string;

@@ -49,7 +49,7 @@ const LOG_DURABILITY = {
 const ALLOW_FAULTS = {
   type: 'switch',
   default: false,
-  see: 'operating/cluster-failures.md#faults',
+  see: 'reference/operations.md#faults-in-a-cluster',
   help: 'Open the fault interface; every node needs it.',
 } as const;
 
@@ -92,7 +92,7 @@ export const CREDENTIALS_OPTIONS = {
     type: 'switch',
     default: false,
     variable: false,
-    see: 'operating/cluster.md#options-and-later-changes',
+    see: 'operating/cluster-changes.md#revoke-a-leaked-file',
     help: 'Also revoke every certificate from before the last renewal.',
   },
 } as const satisfies OptionTable;

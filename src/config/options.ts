@@ -148,14 +148,14 @@ export const OPTIONS = {
     default: undefined,
     min: 16_384,
     max: 2 ** 39,
-    see: 'operating/storage.md#disk-use',
+    see: 'reference/operations.md#checkpoints-and-backpressure',
     help: 'Least growth of the log between two checkpoints; 16 MiB unless given.',
   },
   logKeep: {
     type: 'text',
     placeholder: 'SIZE',
     default: undefined,
-    see: 'operating/storage.md#disk-use',
+    see: 'operating/storage.md#when-a-log-keeps-growing',
     help:
       'Most log kept for slow regions, standbys or backups, 1MB to 1TB; ' +
       '1GB unless given, or less on a small disk.',
@@ -164,7 +164,7 @@ export const OPTIONS = {
     type: 'switch',
     default: false,
     variable: false,
-    see: 'operating/backup.md',
+    see: 'reference/operations.md#copying-a-stopped-directory',
     help: 'For one start, after an older copy of all of --data was put back.',
   },
   ephemeral: { type: 'switch', default: false, help: 'Delete all state at exit; excludes --data.' },
@@ -266,7 +266,7 @@ export const OPTIONS = {
   serverless: {
     type: 'switch',
     default: undefined,
-    see: 'concepts/request-units.md#serverless',
+    see: 'reference/operations.md#serverless',
     help: 'Make the account serverless: one region, and no provisioned throughput; off unless given.',
   },
   cors: {

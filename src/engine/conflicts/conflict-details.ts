@@ -4,7 +4,7 @@ import { asBuffer, type JsonObject } from '../../base/index.ts';
 import { sameDot, unixMs } from '../../causality/index.ts';
 import { hasGivenWay, type OpenConflict, type PartitionReader, registerOf } from '../../partition/index.ts';
 
-/** The `details` of an entry of the conflicts feed; see docs/concepts/conflicts.md. */
+/** The `details` of an entry of the conflicts feed; see docs/reference/merge-rules.md. */
 export function conflictDetails(
   { regions }: AccountState,
   partition: PartitionReader,
