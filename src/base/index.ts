@@ -90,7 +90,7 @@ export { fmix32, hashText, murmur3x64Hash128, murmur3x64Steps, murmur3x86Hash32 
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export { nearestName } from './nearest-name.ts';
 export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } from './object-location.ts';
-export { endOfPrintedNumber } from './printed-numbers.ts';
+export { endOfPrintedNumber } from './fields/printed-numbers.ts';
 export { sameSecret } from './same-secret.ts';
 export { ScratchBuffer } from './scratch-buffer.ts';
 export { SerialQueue } from './serial-queue.ts';

@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { runs } from '../../test/kit/properties.ts';
+import { runs } from '../../../test/kit/properties.ts';
 import { endOfPrintedNumber } from './printed-numbers.ts';
 
 const agrees = (text: string) =>
