@@ -26,6 +26,7 @@ export interface Region {
   peers: {
     region: string;
     isConnected: boolean;
+    isRelayed: boolean;
     lag: { operations: number; ms: number };
     roundTripMs: number | null;
   }[];

@@ -13,7 +13,7 @@ export interface Link {
   from: string;
   to: string;
   health: Health;
-  /** The larger lag of the two directions. Unknown while the link is down. */
+  /** The larger lag of the two directions. */
   lagMs?: number;
   roundTripMs?: number;
   faults: Fault[];
@@ -46,11 +46,12 @@ export function roleOf({ role }: Region): string {
   return ROLE_NAMES[role];
 }
 
-function linkHealth(faults: Fault[], lagMs: number | undefined): Health {
+function linkHealth(faults: Fault[], ends: Region['peers'], lagMs: number): Health {
   if (faults.some(({ kind }) => kind === 'cut' || kind === 'isolate')) return { tone: 'bad', text: 'Cut' };
-  if (lagMs === undefined) return { tone: 'plain', text: 'Not connected' };
   const delay = faults.find(({ kind }) => kind === 'delay');
   if (delay) return { tone: 'warn', text: `Delayed ${formatMs(delay.ms)}` };
+  if (!ends.some(({ isConnected }) => isConnected))
+    return { tone: 'plain', text: ends.some(({ isRelayed }) => isRelayed) ? 'Relayed' : 'Not connected' };
   if (faults.length > 0) return { tone: 'warn', text: 'Degraded' };
   return lagMs > LAGGING_MS ? { tone: 'warn', text: 'Lagging' } : { tone: 'good', text: 'Connected' };
 }
@@ -60,19 +61,19 @@ function linkBetween(one: Region, other: Region, all: Fault[]): Link {
   const faults = all.filter(({ kind, region, from, to }) =>
     kind === 'isolate' ? isEnd(region) : isEnd(from) && isEnd(to),
   );
-  const peers = [...one.peers, ...other.peers].filter(
-    ({ region, isConnected }) => isConnected && isEnd(region),
-  );
-  const lagMs = peers.length === 0 ? undefined : Math.max(...peers.map(({ lag }) => lag.ms));
-  const roundTripMs = peers[0]?.roundTripMs ?? peers[1]?.roundTripMs ?? undefined;
-  const health = linkHealth(faults, lagMs);
+  const ends = [...one.peers, ...other.peers].filter(({ region }) => isEnd(region));
+  const lagMs = Math.max(0, ...ends.map(({ lag }) => lag.ms));
+  const connected = ends.filter(({ isConnected }) => isConnected);
+  const roundTripMs = connected[0]?.roundTripMs ?? connected[1]?.roundTripMs ?? undefined;
+  const health = linkHealth(faults, ends, lagMs);
   return {
     name: `${one.name} – ${other.name}`,
     from: one.name,
     to: other.name,
     health,
-    // The ends of a cut link take a while to notice, and report their last figures until then.
-    ...(health.tone !== 'bad' && { lagMs, roundTripMs }),
+    ...(ends.length > 0 && { lagMs }),
+    // The ends of a cut link take a while to notice, and report their last round trip until then.
+    ...(health.tone !== 'bad' && { roundTripMs }),
     faults,
   };
 }

@@ -13,6 +13,7 @@ const POLL_MS = 5000;
 const KINDS: Record<string, [label: string, tone: Tone]> = {
   failover: ['Failover', 'warn'],
   region: ['Region', 'info'],
+  link: ['Link', 'warn'],
   split: ['Split', 'plain'],
   merge: ['Merge', 'plain'],
   setting: ['Setting', 'plain'],

@@ -54,6 +54,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The region {{ $labels.region }} is over a minute behind {{ $labels.peer }}."
+      - alert: OrreryLinkDown
+        expr: orrery_link_up == 0 unless on (peer) label_replace(orrery_region_up == 0, "peer", "$1", "region", "(.*)")
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The link from {{ $labels.peer }} to {{ $labels.region }} is down."
       - alert: OrreryClockAhead
         expr: orrery_clock_correction_seconds > 1
         for: 10m

@@ -13,7 +13,18 @@ interface ReplicationLine {
   readonly siblings?: number;
   readonly tombstones?: number;
   readonly conflicts?: number;
-  readonly lag?: Readonly<Record<string, { readonly operations: number; readonly ms: number }>>;
+}
+
+/** The fields of a region in `/topology` that `status` uses. */
+interface TopologyLine {
+  readonly name: string;
+  readonly isRunning: boolean;
+  readonly peers: readonly {
+    readonly region: string;
+    readonly isConnected: boolean;
+    readonly isRelayed: boolean;
+    readonly lag: { readonly operations: number; readonly ms: number };
+  }[];
 }
 
 /** Runs `orrery status`: exit code 0 when the server is ready, 1 when it is not or does not answer. */
@@ -28,6 +39,8 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
   try {
     const ready = await askManagement(target, 'GET', '/readyz');
     const replication = await demandManagement(target, 'GET', '/replication');
+    const topology = (await demandManagement(target, 'GET', '/topology')) as { regions: TopologyLine[] };
+    const brokenLinks = brokenLinksOf(topology.regions);
     const regions = (await demandManagement(target, 'GET', '/regions')) as Listed[];
     const { containers } = Object(await demandManagement(target, 'GET', '/overview'));
     const storage = await readStorage(target);
@@ -43,6 +56,7 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
           regions,
           containers,
           storage,
+          ...(brokenLinks.length > 0 && { brokenLinks }),
           ...(backup && { backup }),
           ...(seeding.length > 0 && { seeding }),
           ...(logGroups.length > 0 && { logGroups }),
@@ -50,7 +64,8 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
       );
     else {
       terminal.out(ready.status === 200 ? 'ready' : `not ready: ${JSON.stringify(ready.body)}`);
-      for (const line of describeReplication(linesOf(replication))) terminal.out(line);
+      for (const line of describeReplication(topology.regions, linesOf(replication))) terminal.out(line);
+      for (const { from, to } of brokenLinks) terminal.out(`The link from ${from} to ${to} is down.`);
       terminal.out(section('Regions', describeList(regions)));
       if (seeding.length > 0) terminal.out(section('Seeding', describeSeeding(seeding)));
       if (storage.length > 0) terminal.out(section('Storage', describeStorage(storage)));
@@ -103,18 +118,28 @@ function linesOf(answer: unknown): readonly ReplicationLine[] {
   return Object.values((answer ?? {}) as object).find(Array.isArray) ?? [];
 }
 
-function describeReplication(lines: readonly ReplicationLine[]): string[] {
-  const byRegion = new Map<string, ReplicationLine[]>();
-  for (const line of lines) byRegion.set(line.region, [...(byRegion.get(line.region) ?? []), line]);
-  const width = Math.max(0, ...[...byRegion.keys()].map((region) => region.length));
-  return [...byRegion].map(([region, own]) => {
-    const lags = own.flatMap((line) => Object.values(line.lag ?? {}));
+/** A region that does not run has its own line, so its links are left out. */
+function brokenLinksOf(regions: readonly TopologyLine[]): { from: string; to: string }[] {
+  const running = regions.filter(({ isRunning }) => isRunning);
+  return running.flatMap(({ name, peers }) =>
+    peers
+      .filter(({ region }) => running.some((one) => one.name === region))
+      .flatMap(({ region, isConnected, isRelayed }) => (isConnected || isRelayed ? [] : { from: region, to: name })),
+  );
+}
+
+function describeReplication(regions: readonly TopologyLine[], lines: readonly ReplicationLine[]): string[] {
+  const width = Math.max(0, ...regions.map(({ name }) => name.length));
+  return regions.flatMap(({ name, isRunning, peers }) => {
+    const own = lines.filter(({ region }) => region === name);
+    const operations = peers.reduce((total, { lag }) => total + lag.operations, 0);
+    const ms = Math.round(Math.max(0, ...peers.map(({ lag }) => lag.ms)));
+    const lag = `lag ${operations} operations ${ms} ms`;
+    if (own.length === 0) return isRunning || peers.length === 0 ? [] : `${name.padEnd(width)}  not running  ${lag}`;
     const sum = (field: 'siblings' | 'tombstones' | 'conflicts'): number =>
       own.reduce((total, line) => total + (line[field] ?? 0), 0);
     return (
-      `${region.padEnd(width)}  ${own[0]?.role ?? ''}  partitions ${own.length}` +
-      `  lag ${Math.max(0, ...lags.map((lag) => lag.operations))} operations` +
-      ` ${Math.round(Math.max(0, ...lags.map((lag) => lag.ms)))} ms` +
+      `${name.padEnd(width)}  ${own[0]?.role ?? ''}  partitions ${own.length}  ${lag}` +
       `  siblings ${sum('siblings')}  tombstones ${sum('tombstones')}  conflicts ${sum('conflicts')}`
     );
   });

@@ -39,7 +39,7 @@ export const METRICS = {
   ConsistencyCompliance: metric('ratio', 'Percent', ['Region'], 'Probe reads that met their guarantees.'),
   SkippedProbes: metric('events', 'Count', ['Region'], 'Probe reads that the prober could not make.'),
   ReplicationLatency: metric('latency', 'MilliSeconds', PAIR, 'P99 time until a write is replicated.'),
-  ReplicationLag: metric('gauge', 'MilliSeconds', PAIR, 'Least age of the oldest unreplicated write.'),
+  ReplicationLag: metric('gauge', 'MilliSeconds', PAIR, 'Age of the oldest unreplicated write.'),
   RegionUp: metric('ratio', 'Percent', ['Region'], 'Health checks that the region answered.'),
   RegionFailover: metric('events', 'Count', [], 'Changes of the first region.'),
   BackupAge: metric('gauge', 'MilliSeconds', [], 'Time since the end of the newest backup.'),

@@ -9,15 +9,16 @@ import {
   namedChoices,
   rangesOf,
   roleOf,
+  servingRegions,
 } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import type { Documents } from './files.ts';
-import { namesOf } from './sampler.ts';
+import { namesOf, type RegionReading } from './sampler.ts';
 
 export interface AccountEvent {
   /** Unix milliseconds. */
   readonly time: number;
-  readonly kind: 'failover' | 'region' | 'split' | 'merge' | 'setting' | 'alert' | 'drop';
+  readonly kind: 'failover' | 'region' | 'link' | 'split' | 'merge' | 'setting' | 'alert' | 'drop';
   readonly message: string;
 }
 
@@ -30,7 +31,8 @@ const PHASES = { joining: 'is joining', leaving: 'is leaving', offline: 'is offl
 /** The latest events of an account, except those of its alerts. */
 export class Events {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
-  readonly #silent = new Set<string>();
+  /** Regions and links, as the subjects of their messages. */
+  readonly #down = new Set<string>();
   #events: readonly AccountEvent[] = [];
   #saved = this.#events;
 
@@ -59,12 +61,36 @@ export class Events {
     return messages;
   }
 
-  /** Records an event if a health check shows that a serving region has gone down or come back. */
-  noteHealth(region: string, isUp: boolean): void {
-    if (isUp !== this.#silent.has(region)) return;
-    if (isUp) this.#silent.delete(region);
-    else this.#silent.add(region);
-    this.#add([{ kind: 'region', message: `${region} ${isUp ? 'answers again' : 'does not answer'}.` }]);
+  /**
+   * Records the serving regions, and the links between those that answer, that have gone down or come back
+   * since the last health check. Returns the messages about links.
+   */
+  noteHealth(state: AccountState, answering: readonly RegionReading[]): string[] {
+    const names = servingRegions(state).map(({ name }) => name);
+    const readings = answering.filter(({ region }) => names.includes(region));
+    for (const name of names) {
+      const isUp = readings.some(({ region }) => region === name);
+      this.#noteChanged('region', name, isUp, isUp ? 'answers again' : 'does not answer');
+    }
+    const isBroken = ({ peers }: RegionReading, to: RegionReading) =>
+      peers.some(({ region, isConnected, isRelayed }) => region === to.region && !isConnected && !isRelayed);
+    return readings.flatMap((one) =>
+      readings.flatMap((other) => {
+        if (one.region >= other.region) return [];
+        const isUp = !isBroken(one, other) && !isBroken(other, one);
+        const link = `The link between ${one.region} and ${other.region}`;
+        return this.#noteChanged('link', link, isUp, isUp ? 'is back' : 'is down');
+      }),
+    );
+  }
+
+  #noteChanged(kind: AccountEvent['kind'], subject: string, isUp: boolean, news: string): string[] {
+    if (isUp !== this.#down.has(subject)) return [];
+    if (isUp) this.#down.delete(subject);
+    else this.#down.add(subject);
+    const message = `${subject} ${news}.`;
+    this.#add([{ kind, message }]);
+    return [message];
   }
 
   async load(files: Documents): Promise<void> {

@@ -63,6 +63,14 @@ export {
 } from './history.ts';
 export { type Monitor, type MonitorOptions, openMonitor } from './monitor.ts';
 export { type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
+export {
+  type Lag,
+  NO_LAG,
+  type PairLag,
+  type RangeProgress,
+  ReplicationLags,
+  rangeKey,
+} from './replication-lags.ts';
 export type { LatencyKind, ListenerCounts } from './request-latencies.ts';
 export { CANCELLED_MESSAGE, type RunningFacts, type RunningOperation } from './running-operations.ts';
 export { namesOf } from './sampler.ts';

@@ -1,4 +1,4 @@
-import { type AccountState, type Directory, isRateLimited, servingRegions } from '../account/index.ts';
+import { type AccountState, type Directory, isRateLimited } from '../account/index.ts';
 import { finishInTurns, type Logger, SerialQueue, type Settings } from '../base/index.ts';
 import type { UnservedCounts } from '../engine/index.ts';
 import {
@@ -14,6 +14,7 @@ import { DecidedWrites } from './decided-writes.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
+import { ReplicationLags } from './replication-lags.ts';
 import type { ListenerCounts } from './request-latencies.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
 import { slowThresholdMs } from './slow-log.ts';
@@ -46,6 +47,7 @@ export class Monitor {
   readonly history: History;
   readonly alerts: Alerts;
   readonly backups: Backups;
+  readonly lags: ReplicationLags;
   readonly #options: MonitorOptions;
   readonly #files: Documents;
   readonly #events: Events;
@@ -69,6 +71,7 @@ export class Monitor {
     this.#openedMs = options.runtime.nowMs();
     this.#sampledState = this.state;
     this.history = new History(options.runtime);
+    this.lags = new ReplicationLags(options.runtime);
     this.#events = new Events(options.runtime);
     const shared = { account: this.state.id, files: this.#files, history: this.history };
     this.alerts = new Alerts({ post: postWebhook, ...options, ...shared });
@@ -182,13 +185,10 @@ export class Monitor {
     const readings = answers.flatMap(([, reading]) => reading ?? []);
     const { state } = this;
     const sampler = new Sampler(state);
+    const lags = this.lags.update(state, readings);
     if (isHealthCheck) {
       sampler.addHealth(readings);
-      for (const { name } of servingRegions(this.state))
-        this.#events.noteHealth(
-          name,
-          readings.some(({ region }) => region === name),
-        );
+      for (const line of this.#events.noteHealth(state, readings)) this.#options.logger.warn(line);
     }
     for (const [region, , unserved] of answers) {
       for (const { latencies, decided = [], ...counts } of unserved) {
@@ -208,6 +208,7 @@ export class Monitor {
       sampler.addRegion(reading, this.#baselineOf(reading));
       this.#readings.set(reading.region, reading);
     }
+    sampler.addLags(lags);
     const samples = new Map([...sampler.finish(this.#sampledState), ...this.backups.samples]);
     this.#sampledState = state;
     await finishInTurns(this.history.add(samples, overdueWrites(this.readings)), turn);

@@ -10,17 +10,20 @@ import {
   type UnservedCounts,
 } from '../engine/index.ts';
 import type { MetricName } from './catalogue.ts';
+import type { Lag, PairLag, ProgressReading } from './replication-lags.ts';
 import type { Latencies } from './request-latencies.ts';
 import { highestLowerBound, histogramSummary, type Summary, summaryOf, valuesAbove } from './summary.ts';
 import type { Row, Samples } from './tier.ts';
 
 /** What the monitor reads of a region. */
-export interface RegionReading {
-  readonly region: string;
+export interface RegionReading extends ProgressReading {
   readonly operations: readonly OperationCounts[];
   readonly usage: RegionUsage;
   readonly peers: readonly {
     readonly region: string;
+    readonly isConnected: boolean;
+    readonly isRelayed?: boolean;
+    readonly lag: Lag;
     readonly roundTripMs: number | undefined;
     readonly visibility: HistogramSnapshot | undefined;
     readonly missing: HistogramSnapshot;
@@ -102,18 +105,23 @@ export class Sampler {
       const added = skipped - old.skipped;
       this.#add('SkippedProbes', [target], summaryOf(added, added));
     }
-    for (const { region: target, visibility, missing } of now.peers) {
+    for (const { region: target, visibility } of now.peers) {
       const old = before?.peers.find((peer) => peer.region === target)?.visibility;
-      const arrivals = visibility && histogramSummary(visibility, old);
-      if (arrivals) this.#add('ReplicationLatency', [region, target], arrivals);
-      const ages = histogramSummary(missing);
-      const lagMs = ages.count === 0 ? 0 : Math.max(ages.total / ages.count, highestLowerBound(ages));
-      // An outage can begin and end between two samples. Its writes then show only in their arrival.
-      const reachedMs = arrivals?.count ? highestLowerBound(arrivals) : 0;
-      this.#add('ReplicationLag', [region, target], summaryOf(Math.round(Math.max(lagMs, reachedMs))));
+      if (visibility) this.#add('ReplicationLatency', [region, target], histogramSummary(visibility, old));
     }
     const known = new Map(before?.usage.containers.map((container) => [container.rid, container]));
     for (const container of usage.containers) this.#addContainer(region, container, known.get(container.rid));
+  }
+
+  /** Call it after `addRegion`. */
+  addLags(lags: readonly PairLag[]): void {
+    const arrivals = this.#samples.get('ReplicationLatency') ?? [];
+    for (const { region, peer, ms } of lags) {
+      // An outage can begin and end between two samples. Its writes then show only in their arrival.
+      const arrived = arrivals.find(([[source, target]]) => source === peer && target === region)?.[1];
+      const reachedMs = arrived === undefined ? 0 : highestLowerBound(arrived);
+      this.#add('ReplicationLag', [peer, region], summaryOf(Math.round(Math.max(ms, reachedMs))));
+    }
   }
 
   /** Adds the metrics of the account as a whole; `before` is its state at the previous sample. */

@@ -7,8 +7,9 @@
 import type { AccountState } from '../account/index.ts';
 import type { PartitionStatus } from '../api/management/index.ts';
 import { servingPartition } from '../engine/index.ts';
+import type { RangeProgress } from '../monitor/index.ts';
 import type { PartitionHost } from '../partition/index.ts';
-import type { Replication } from '../replication/index.ts';
+import type { Levels, Replication } from '../replication/index.ts';
 
 /** The status of every range that the region has open. */
 export function partitionStatuses(
@@ -46,6 +47,19 @@ export function partitionStatuses(
         lag: Object.fromEntries(replication?.lag(partition.number) ?? []),
         lease,
       };
+    }),
+  );
+}
+
+/** What the monitor compares to find the lag between regions. It omits the ranges without any write. */
+export function rangeProgress(state: AccountState, host: PartitionHost, levels: Levels): RangeProgress[] {
+  return Object.values(state.containers).flatMap(({ rid, partitions }) =>
+    partitions.flatMap((range) => {
+      const partition = servingPartition(host, range);
+      const vector = [...(partition?.vector.entries() ?? [])];
+      if (partition === undefined || vector.length === 0) return [];
+      const unconfirmed = levels.unconfirmed(partition.number);
+      return { container: rid, pkRangeId: range.id, vector, ...(unconfirmed.length > 0 && { unconfirmed }) };
     }),
   );
 }

@@ -22,7 +22,7 @@ import { INTERPRETERS } from './clients/protocols.ts';
 import { dropForgotten } from './forgotten-partitions.ts';
 import { RegionJobs } from './jobs/region-jobs.ts';
 import type { PartsQuestion } from './part-arrivals.ts';
-import { partitionStatuses } from './partition-status.ts';
+import { partitionStatuses, rangeProgress } from './partition-status.ts';
 import { isWriting, owesCorrections, owesDecisions } from './pending-work.ts';
 import { RegionClock } from './region-clock.ts';
 import type { NodeMetrics, NodeStatus, Region, Silences } from './region-interface.ts';
@@ -274,13 +274,15 @@ class RegionNode implements Region {
   }
 
   metrics(): NodeMetrics {
-    const { quorum, consistency } = this.#options.directory.state;
+    const { state } = this.#options.directory;
+    const { quorum, consistency } = state;
     const isStrong = consistency.level === 'Strong';
     return {
       region: this.name,
       operations: this.#parts.meter.snapshot(),
       usage: this.#parts.usage(),
       peers: this.#peers.replication?.status().peers ?? [],
+      progress: state.regions.length > 1 ? rangeProgress(state, this.#host, this.#levels) : [],
       exposure: this.#peers.sampleExposure(),
       lease: this.#levels.leases.areNeeded ? this.#levels.leases.status() : undefined,
       quorum: isStrong ? { epoch: quorum.epoch, size: quorum.origins.length } : undefined,

@@ -16,6 +16,8 @@ export interface PeerStatus {
   readonly origin: Origin;
   /** Whether this region pulls from the peer. */
   readonly isConnected: boolean;
+  /** The topology has no link between the two: other regions relay the peer's writes. */
+  readonly isRelayed: boolean;
   /** Whether the peer pulls from this region. */
   readonly isPulling: boolean;
   /** The time since any frame arrived from the peer; undefined if none ever has. */
@@ -73,6 +75,7 @@ export function peerStatus(of: {
     region,
     origin,
     isConnected: link?.isLive ?? false,
+    isRelayed: link === undefined,
     isPulling: feeds.length > 0,
     lastHeardMs: link?.heardAtMs === undefined && feeds.length === 0 ? undefined : nowMs - heardAtMs,
     lastError: link?.lastError,

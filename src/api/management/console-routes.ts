@@ -2,10 +2,11 @@
 import { coordinatesOf, deciderOf, isKnownRegion, namedChoices, shownRole } from '../../account/index.ts';
 import type { JsonObject } from '../../base/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { NO_LAG } from '../../monitor/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { isUsedUp } from '../protocol/index.ts';
 import { accountBody } from './account-body.ts';
-import type { Deployment } from './deployment.ts';
+import { type MetricsSource, readRegions } from './readings.ts';
 
 export interface ConsoleBackend {
   /** A file of the built console; undefined if there is none of that name. */
@@ -72,12 +73,15 @@ export function regionalRequest(request: HttpRequest): HttpRequest {
 }
 
 /** `GET /topology`: the account, its regions with their incoming links, and the injected faults. */
-export async function topologyBody(deployment: Deployment, allowFaults: boolean): Promise<JsonObject> {
+export async function topologyBody(source: MetricsSource, allowFaults: boolean): Promise<JsonObject> {
+  const { deployment } = source;
   const { state } = deployment.directory;
-  const rows = deployment.seeding?.rows();
-  const regions = state.regions.map(async ({ name, phase }) => {
-    const [metrics, all] = await Promise.all([deployment.metrics(name), rows]);
-    const seeding = all?.find(({ region, isDone }) => region === name && !isDone);
+  const [{ found, lags }, rows] = await Promise.all([readRegions(source), deployment.seeding?.rows()]);
+  const regions = state.regions.map(({ name, phase }) => {
+    const metrics = found.find(({ region }) => region === name);
+    const behind = new Map(lags.filter(({ region }) => region === name).map((lag) => [lag.peer, lag]));
+    const links = new Map(metrics?.peers.map((peer) => [peer.region, peer]));
+    const seeding = rows?.find(({ region, isDone }) => region === name && !isDone);
     return {
       name,
       status: phase ?? 'online',
@@ -85,19 +89,24 @@ export async function topologyBody(deployment: Deployment, allowFaults: boolean)
       isRunning: metrics !== undefined,
       ...(seeding && { seeding }),
       coordinates: isKnownRegion(name) ? [...coordinatesOf(name)] : null,
-      peers: (metrics?.peers ?? []).map(({ region, isConnected, lag, roundTripMs }) => ({
-        region,
-        isConnected,
-        lag: { ...lag },
-        roundTripMs: roundTripMs ?? null,
-      })),
+      peers: [...new Set([...links.keys(), ...behind.keys()])].map((region) => {
+        const link = links.get(region);
+        const { operations, ms } = behind.get(region) ?? link?.lag ?? NO_LAG;
+        return {
+          region,
+          isConnected: link?.isConnected === true,
+          isRelayed: link?.isRelayed === true,
+          lag: { operations, ms },
+          roundTripMs: link?.roundTripMs ?? null,
+        };
+      }),
     };
   });
   const active = deployment.faults.list().filter(({ fault }) => fault.kind !== 'request' || !isUsedUp(fault));
   return {
     revision: state.revision,
     account: accountBody(state),
-    regions: await Promise.all(regions),
+    regions,
     homes: namedChoices(state),
     decider: state.multipleWriteRegions ? deciderOf(state, { region: '', isSerial: true }).region : null,
     faults: allowFaults ? active.map(({ id, fault }) => ({ id, ...fault })) : null,

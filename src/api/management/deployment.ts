@@ -3,6 +3,8 @@ import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
 import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
 import type {
+  Lag,
+  RangeProgress,
   LedgerMode,
   ListenerCounts,
   RecordedCosts,
@@ -194,11 +196,8 @@ export interface PartitionStatus {
   readonly conditionRaces?: number;
   /** The read lease: whether, and for how long, the region may serve reads locally at the account's level. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number };
-  /**
-   * Replication lag per peer: how many of the peer's own writes this region lacks, and how long this region
-   * has known of the oldest.
-   */
-  readonly lag: Readonly<Record<string, { readonly operations: number; readonly ms: number }>>;
+  /** By peer, as in `PeerMetrics`. */
+  readonly lag: Readonly<Record<string, Lag>>;
 }
 
 /** A region's metrics since it was opened, as plain data. */
@@ -207,6 +206,7 @@ export interface RegionMetrics {
   readonly operations: readonly OperationCounts[];
   readonly usage: RegionUsage;
   readonly peers: readonly PeerMetrics[];
+  readonly progress?: readonly RangeProgress[] | undefined;
   readonly exposure?: readonly Exposure[];
   /** The read lease; undefined at consistency levels that need none. */
   readonly lease: { readonly held: boolean; readonly expiresInMs: number } | undefined;
@@ -240,7 +240,10 @@ export interface Exposure {
 export interface PeerMetrics {
   readonly region: string;
   readonly isConnected: boolean;
-  readonly lag: { readonly operations: number; readonly ms: number };
+  /** The topology has no link between the two regions. */
+  readonly isRelayed?: boolean;
+  /** Only the peer's writes that this region has heard of and lacks. `ReplicationLags` has the whole lag. */
+  readonly lag: Lag;
   readonly roundTripMs: number | undefined;
   readonly unacknowledgedBytes: number;
   /** Milliseconds from a write becoming durable in this region to becoming durable in the peer. */

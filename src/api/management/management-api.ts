@@ -47,6 +47,7 @@ import {
   shardRows,
   statuses,
 } from './region-routes.ts';
+import { readRegions } from './readings.ts';
 import { replicationRow } from './replication-row.ts';
 import { resetReport, showReport, switchReport } from './report-routes.ts';
 import { backupsBody, orderRestore } from './restore-routes.ts';
@@ -183,11 +184,12 @@ async function forwardSql(
   return webConsole.sql(region, regionalRequest(request));
 }
 
-async function showTopology({ deployment, allowFaults, monitor }: ManagementOptions): Promise<HttpResponse> {
+async function showTopology(options: ManagementOptions): Promise<HttpResponse> {
+  const { allowFaults, monitor } = options;
   const firingAlerts = monitor?.alerts.rules
     .filter(({ state }) => state === 'firing')
     .map(({ name }) => name);
-  return json(200, { ...(await topologyBody(deployment, allowFaults)), firingAlerts: firingAlerts ?? [] });
+  return json(200, { ...(await topologyBody(options, allowFaults)), firingAlerts: firingAlerts ?? [] });
 }
 
 async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
@@ -211,11 +213,12 @@ async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
   return json(503, { status: 'not ready', reason: reasons.join('; ') });
 }
 
-async function replication({ deployment }: ManagementOptions): Promise<HttpResponse> {
-  const rows: JsonObject[] = [];
-  for (const status of await statuses(deployment)) {
-    for (const partition of status.partitions) rows.push(replicationRow(deployment, status, partition));
-  }
+async function replication(options: ManagementOptions): Promise<HttpResponse> {
+  const { deployment } = options;
+  const [answering, { lags }] = await Promise.all([statuses(deployment), readRegions(options)]);
+  const rows = answering.flatMap((status) =>
+    status.partitions.map((partition) => replicationRow(deployment, status, partition, lags)),
+  );
   return json(200, rows);
 }
 

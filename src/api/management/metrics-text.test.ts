@@ -45,7 +45,7 @@ const A: RegionMetrics = {
   process: { id: 1, residentBytes: 3, heapBytes: 4 },
 };
 
-const lines = metricsText(['A "1"', 'B'], [A]).split('\n');
+const lines = metricsText(['A "1"', 'B'], [A], { lags: [{ region: A.region, peer: 'B', operations: 2, ms: 30 }] }).split('\n');
 
 describe('the page', () => {
   test.each([

@@ -10,9 +10,11 @@ import {
   type MetricName,
   type Monitor,
   namesOf,
+  type PairLag,
 } from '../../monitor/index.ts';
-import { CooperativeScheduler, type Runtime } from '../../runtime/index.ts';
-import type { Deployment, PeerMetrics, RegionMetrics } from './deployment.ts';
+import { CooperativeScheduler } from '../../runtime/index.ts';
+import type { PeerMetrics, RegionMetrics } from './deployment.ts';
+import { type MetricsSource, readRegions } from './readings.ts';
 import type { SeedingFigures, SeedingRow } from './seeding-watch.ts';
 import type { ObjectsStatus } from './storage-protocol.ts';
 
@@ -46,24 +48,19 @@ const LABEL_OF_DIMENSION: Readonly<Record<string, string>> = {
 
 interface MetricsOptions {
   readonly monitor?: Monitor | undefined;
+  readonly lags?: readonly PairLag[];
   readonly seeding?: readonly SeedingRow[] | undefined;
 }
 
-interface MetricsSource {
-  readonly runtime: Runtime;
-  readonly deployment: Deployment;
-  readonly monitor?: Monitor | undefined;
-}
-
 /** The account's metrics now, for `/metrics` and for OTLP. */
-export async function readMetrics({ runtime, deployment, monitor }: MetricsSource): Promise<MetricFamily[]> {
-  const reading = Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
-  const [found, seeding] = await Promise.all([reading, deployment.seeding?.rows(), monitor?.refresh()]);
-  const families = metricFamilies(
-    deployment.regions,
-    found.filter((one) => one !== undefined),
-    { monitor, seeding },
-  );
+export async function readMetrics(source: MetricsSource): Promise<MetricFamily[]> {
+  const { runtime, deployment, monitor } = source;
+  const [{ found, lags }, seeding] = await Promise.all([
+    readRegions(source),
+    deployment.seeding?.rows(),
+    monitor?.refresh(),
+  ]);
+  const families = metricFamilies(deployment.regions, found, { monitor, seeding, lags });
   return finishInTurns(families, new CooperativeScheduler(runtime).begin());
 }
 
@@ -71,7 +68,7 @@ export async function readMetrics({ runtime, deployment, monitor }: MetricsSourc
 export function* metricFamilies(
   regions: readonly string[],
   found: readonly RegionMetrics[],
-  { monitor, seeding = [] }: MetricsOptions = {},
+  { monitor, lags = [], seeding = [] }: MetricsOptions = {},
 ): Steps<MetricFamily[]> {
   const page = new Page();
   page.family('orrery_region_up', 'gauge', 'Whether the region runs and answers.');
@@ -83,6 +80,7 @@ export function* metricFamilies(
     yield;
     add(page, found);
   }
+  addLags(page, lags);
   addSeeding(page, seeding);
   addMemory(page, found);
   if (monitor !== undefined) addDiscards(page, found, monitor);
@@ -188,13 +186,18 @@ function availability(operations: RegionMetrics['operations']): number {
   return bad === 0 ? 1 : good / (good + bad);
 }
 
-function addReplication(page: Page, found: readonly RegionMetrics[]): void {
-  page.family('orrery_link_up', 'gauge', 'Whether the region pulls from the other one directly.');
-  page.eachPeer(found, (labels, peer) => page.sample(labels, peer.isConnected ? 1 : 0));
+function addLags(page: Page, lags: readonly PairLag[]): void {
   page.family('orrery_replication_lag_operations', 'gauge', "The other region's own writes that it lacks.");
-  page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.operations));
-  page.family('orrery_replication_lag_seconds', 'gauge', 'For how long it has known of the oldest of them.');
-  page.eachPeer(found, (labels, peer) => page.sample(labels, peer.lag.ms / 1000));
+  for (const { region, peer, operations } of lags) page.sample({ region, peer }, operations);
+  page.family('orrery_replication_lag_seconds', 'gauge', 'The age of the oldest of them.');
+  for (const { region, peer, ms } of lags) page.sample({ region, peer }, ms / 1000);
+}
+
+function addReplication(page: Page, found: readonly RegionMetrics[]): void {
+  page.family('orrery_link_up', 'gauge', "Whether the region pulls over the topology's link to the other.");
+  page.eachPeer(found, (labels, peer) => {
+    if (peer.isRelayed !== true) page.sample(labels, peer.isConnected ? 1 : 0);
+  });
   page.family('orrery_paced_writes_total', 'counter', 'Writes that waited for a lagging region.');
   page.each(found, ({ region, pacedWrites }) => page.sample({ region }, pacedWrites));
   page.family('orrery_unacknowledged_bytes', 'gauge', 'Sent to the other region and not durable there yet.');

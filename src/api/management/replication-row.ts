@@ -1,4 +1,5 @@
 import type { JsonObject } from '../../base/index.ts';
+import { NO_LAG, type PairLag, rangeKey } from '../../monitor/index.ts';
 import { nameOfOrigin } from './account-body.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from './deployment.ts';
 
@@ -7,6 +8,7 @@ export function replicationRow(
   deployment: Deployment,
   status: RegionStatus,
   partition: PartitionStatus,
+  lags: readonly PairLag[],
 ): JsonObject {
   const { container, pkRangeId, lsn, applied, bytes, siblings, tombstones, conflicts } = partition;
   return {
@@ -26,7 +28,12 @@ export function replicationRow(
     conflicts,
     discarded: { ...partition.discarded },
     conditionRaces: partition.conditionRaces ?? 0,
-    lag: partition.lag as unknown as JsonObject,
+    lag: Object.fromEntries(
+      Object.entries(partition.lag).map(([peer, known]) => {
+        const ranges = lags.find((one) => one.region === status.region && one.peer === peer)?.ranges;
+        return [peer, { ...(ranges === undefined ? known : (ranges.get(rangeKey(partition)) ?? NO_LAG)) }];
+      }),
+    ),
     lease: { ...partition.lease },
   };
 }

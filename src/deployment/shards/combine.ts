@@ -36,6 +36,7 @@ export function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
     ...a,
     operations: byKey([...a.operations, ...b.operations], (one) => one.operation, addOperations),
     peers: byKey([...a.peers, ...b.peers], (one) => one.region, addPeers),
+    progress: a.progress && b.progress && [...a.progress, ...b.progress],
     exposure: [...(a.exposure ?? []), ...(b.exposure ?? [])],
     usage: addUsage(a.usage, b.usage),
     lease: a.lease?.held === false ? a.lease : b.lease,
@@ -86,7 +87,9 @@ function addConsumption(a: ContainerConsumption, b: ContainerConsumption): Conta
 function addPeers(a: PeerMetrics, b: PeerMetrics): PeerMetrics {
   return {
     region: a.region,
-    isConnected: a.isConnected || b.isConnected,
+    // The link is down if any shard's is, and a shard that repairs a path has more links than the others.
+    isConnected: [a, b].every((one) => one.isConnected || one.isRelayed) && (a.isConnected || b.isConnected),
+    isRelayed: a.isRelayed === true && b.isRelayed === true,
     lag: { operations: a.lag.operations + b.lag.operations, ms: Math.max(a.lag.ms, b.lag.ms) },
     roundTripMs: either(a.roundTripMs, b.roundTripMs, Math.max),
     unacknowledgedBytes: a.unacknowledgedBytes + b.unacknowledgedBytes,

@@ -6,7 +6,7 @@ const READ_BYTES = 64 * 1024;
 
 /**
  * The ages of this region's writes from before it opened a partition. No monotonic clock spans a restart, so
- * they come from the log's timestamps. They are used only to throttle writes, never to grant a lease.
+ * they come from the log's timestamps. They throttle writes and show as lag, but never grant a lease.
  */
 export class EarlierWrites {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
@@ -31,6 +31,12 @@ export class EarlierWrites {
       this.#find(n).catch(() => undefined);
     }
     return this.#runtime.monotonicMs() - (this.#madeAtMs.get(n) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Like `ageMs`, but an unknown age counts from the opening of the partition. */
+  leastAgeMs(n: number): number {
+    const ms = this.ageMs(n);
+    return Number.isFinite(ms) ? ms : this.#runtime.monotonicMs() - this.#openedAtMs;
   }
 
   async #find(n: number): Promise<void> {

@@ -11,7 +11,7 @@ import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import { leftOf } from '../pull/lost-writes.ts';
-import { Reports } from '../pull/reports.ts';
+import { type Lag, Reports } from '../pull/reports.ts';
 import type { CommitWait } from './commit-positions.ts';
 import { type ChangeQuorum, CommitTracker } from './commit-tracker.ts';
 import type { LevelContext, LevelDemand } from './level-context.ts';
@@ -163,6 +163,11 @@ export class Levels {
   /** See ReplicationLag. */
   lacking(origin: Origin, tell: AgeListener): void {
     this.#replicationLag.lacking(origin, tell);
+  }
+
+  /** See ReplicationLag. */
+  unconfirmed(partition: PartitionNumber): Lag[] {
+    return this.#replicationLag.unconfirmed(partition, this.#demand.members);
   }
 
   /** Invalidates the reported positions of all origins except these, after a change of membership. */

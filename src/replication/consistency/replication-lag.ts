@@ -3,9 +3,12 @@ import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
-import type { Reports } from '../pull/reports.ts';
+import type { Lag, Reports } from '../pull/reports.ts';
 import { EarlierWrites } from './earlier-writes.ts';
 import { OwnWrites } from './own-writes.ts';
+
+/** A run of writes overstates the age of its last by at most this fraction. */
+const RUN_BLUR = 0.04;
 
 export interface ReplicationLagOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
@@ -89,6 +92,26 @@ export class ReplicationLag {
     for (const partition of this.#own.keys()) {
       this.ages(partition, this.acknowledged(partition, origin), Number.POSITIVE_INFINITY, tell);
     }
+  }
+
+  /** The local writes that one of `origins` is not known to have, as runs of nearly one age, oldest first. */
+  unconfirmed(partition: PartitionNumber, origins: readonly Origin[]): Lag[] {
+    const { self, table } = this.#options;
+    const written = table.get(partition)?.vector.get(self) ?? 0;
+    const confirmed = Math.min(
+      ...origins.map((origin) => (origin === self ? written : this.#heard(partition, origin, self))),
+    );
+    if (confirmed >= written) return [];
+    const runs: { operations: number; ms: number }[] = [];
+    let earlier = written - confirmed;
+    this.ages(partition, confirmed, written, (ms, operations) => {
+      const last = runs.at(-1);
+      earlier -= operations;
+      if (last !== undefined && ms >= (1 - RUN_BLUR) * last.ms) last.operations += operations;
+      else runs.push({ operations, ms });
+    });
+    if (earlier === 0) return runs;
+    return [{ operations: earlier, ms: this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0 }, ...runs];
   }
 
   /** Forgets the ages of the writes that all of `origins` have. */

@@ -146,6 +146,7 @@ describe('orrery status', () => {
     const orders = { database: 'shop', container: 'orders', partitionKey: ['/customer'], ranges: 2 };
     answers['GET /regions'] = { status: 200, body: [region] };
     answers['GET /overview'] = { status: 200, body: { containers: [orders] } };
+    answers['GET /topology'] = { status: 200, body: { regions: [] } };
     for (const path of ['/storage', '/seeding', '/log-groups'])
       answers[`GET ${path}`] = { status: 200, body: [] };
   });
@@ -159,20 +160,23 @@ describe('orrery status', () => {
     });
   });
 
-  test('one line for each region, with the worst lag', async () => {
+  test('one line for each region, with its whole lag, and one for each broken link', async () => {
+    const [west, north, asia] = ['West US', 'North Europe', 'East Asia'];
+    const peer = (region, isConnected, operations, ms) => ({ region, isConnected, lag: { operations, ms } });
+    const regions = [
+      { name: west, isRunning: true, peers: [peer(north, false, 3, 40.0563), peer(asia, false, 9, 10)] },
+      { name: north, isRunning: true, peers: [peer(west, true, 0, 0), peer(asia, false, 0, 0)] },
+      { name: asia, isRunning: false, peers: [peer(west, false, 5, 7000)] },
+    ];
     answers['GET /readyz'] = { status: 200, body: { status: 'ready' } };
-    answers['GET /replication'] = {
-      status: 200,
-      body: [
-        { ...line, region: 'West US', lag: { 'North Europe': { operations: 3, ms: 40.0563 } } },
-        { ...line, region: 'North Europe', lag: {} },
-        { ...line, region: 'West US', lag: { 'North Europe': { operations: 9, ms: 10 } } },
-      ],
-    };
+    answers['GET /topology'] = { status: 200, body: { regions } };
+    answers['GET /replication'] = { status: 200, body: [west, north, west].map((region) => ({ ...line, region })) };
     expect((await run(status, ['--management', management])).out).toEqual([
       'ready',
-      'West US       read/write  partitions 2  lag 9 operations 40 ms  siblings 2  tombstones 0  conflicts 0',
+      'West US       read/write  partitions 2  lag 12 operations 40 ms  siblings 2  tombstones 0  conflicts 0',
       'North Europe  read/write  partitions 1  lag 0 operations 0 ms  siblings 1  tombstones 0  conflicts 0',
+      'East Asia     not running  lag 5 operations 7000 ms',
+      'The link from North Europe to West US is down.',
       ...sections,
     ]);
   });

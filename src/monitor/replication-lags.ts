@@ -1,0 +1,117 @@
+/**
+ * The one source of replication lag: the writes of one region that another has not received.
+ *
+ * Neither end of a broken link knows that figure. The receiver has not heard of the writes, and the writer
+ * cannot tell a lost write from a lost confirmation. The monitor reaches both, so it compares their vectors.
+ */
+import { type AccountState, isProbeContainer, servingRegions } from '../account/index.ts';
+import type { Origin } from '../causality/index.ts';
+import type { Runtime } from '../runtime/index.ts';
+
+export interface Lag {
+  readonly operations: number;
+  /** The age of the oldest of those writes. */
+  readonly ms: number;
+}
+
+/** The durable writes that one region has in one range. */
+export interface RangeProgress {
+  readonly container: string;
+  readonly pkRangeId: string;
+  readonly vector: readonly (readonly [Origin, number])[];
+  /** The region's own newest writes that some other region has not confirmed, as runs, oldest first. */
+  readonly unconfirmed?: readonly Lag[];
+}
+
+export interface ProgressReading {
+  readonly region: string;
+  /** Absent from a node of an earlier release. */
+  readonly progress?: readonly RangeProgress[] | undefined;
+  /** `lag` is what the region itself knows that it lacks. */
+  readonly peers: readonly { readonly region: string; readonly lag: Lag }[];
+}
+
+/** How far `region` is behind the writes of `peer`. The sum leaves out the prober's writes. */
+export interface PairLag extends Lag {
+  readonly region: string;
+  readonly peer: string;
+  /** By `rangeKey`, for the ranges that lag. Undefined if `peer` has never reported its progress. */
+  readonly ranges: ReadonlyMap<string, Lag> | undefined;
+}
+
+export const NO_LAG: Lag = { operations: 0, ms: 0 };
+
+export function rangeKey({ container, pkRangeId }: Pick<RangeProgress, 'container' | 'pkRangeId'>): string {
+  return `${container} ${pkRangeId}`;
+}
+
+/** Remembers each region's last reading, so that the lag of and behind a silent region keeps growing. */
+export class ReplicationLags {
+  readonly #runtime: Pick<Runtime, 'monotonicMs'>;
+  readonly #readings = new Map<string, ProgressReading>();
+  /** When each backlog was first read. A region's reading repeats the ranges of a silent shard. */
+  readonly #readAtMs = new WeakMap<readonly Lag[], number>();
+
+  constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
+    this.#runtime = runtime;
+  }
+
+  /** The lag between all serving regions, given the readings of those that answer now. */
+  update(state: AccountState, readings: readonly ProgressReading[]): PairLag[] {
+    for (const reading of readings) this.#readings.set(reading.region, reading);
+    const regions = servingRegions(state);
+    // A region that returns from being offline starts from another's copy, so its last reading is void.
+    for (const name of this.#readings.keys())
+      if (!regions.some((one) => one.name === name)) this.#readings.delete(name);
+    const backlogs = new Map(
+      regions.map(({ name }) => [name, this.#readings.get(name)?.progress?.filter((one) => one.unconfirmed)]),
+    );
+    const isAnyBehind = backlogs.values().some((ranges) => (ranges?.length ?? 0) > 0);
+    return regions.flatMap(({ name: region }) => {
+      const reading = this.#readings.get(region);
+      const held = new Map(isAnyBehind ? reading?.progress?.map((one) => [rangeKey(one), one]) : []);
+      return regions.flatMap(({ name: peer, origin }): PairLag | [] => {
+        if (peer === region) return [];
+        const backlog = backlogs.get(peer);
+        if (backlog !== undefined) return { region, peer, ...this.#behind(state, origin, backlog, held) };
+        const known = reading?.peers.find((one) => one.region === peer)?.lag ?? NO_LAG;
+        return { region, peer, ...known, ranges: undefined };
+      });
+    });
+  }
+
+  #behind(
+    state: AccountState,
+    writer: Origin,
+    backlog: readonly RangeProgress[],
+    held: ReadonlyMap<string, RangeProgress>,
+  ): Omit<PairLag, 'region' | 'peer'> {
+    const nowMs = this.#runtime.monotonicMs();
+    const countIn = (range: RangeProgress | undefined) =>
+      range?.vector.find(([origin]) => origin === writer)?.[1] ?? 0;
+    const sum = { operations: 0, ms: 0, ranges: new Map<string, Lag>() };
+    for (const range of backlog) {
+      const { unconfirmed = [] } = range;
+      const container = state.containers[range.container];
+      const sinceMs = nowMs - this.#readAtMs.getOrInsert(unconfirmed, nowMs);
+      const { operations, ms } = newest(unconfirmed, countIn(range) - countIn(held.get(rangeKey(range))));
+      if (operations === 0 || container === undefined) continue;
+      const lag = { operations, ms: Math.round(ms + sinceMs) };
+      sum.ranges.set(rangeKey(range), lag);
+      if (isProbeContainer(container)) continue;
+      sum.operations += operations;
+      sum.ms = Math.max(sum.ms, lag.ms);
+    }
+    return sum;
+  }
+}
+
+/** The newest `count` writes of `runs`, or all of them. */
+function newest(runs: readonly Lag[], count: number): Lag {
+  let found = NO_LAG;
+  for (const { operations, ms } of runs.toReversed()) {
+    if (found.operations >= count) break;
+    found = { operations: Math.min(count, found.operations + operations), ms };
+  }
+  return found;
+}
