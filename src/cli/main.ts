@@ -64,7 +64,18 @@ async function run(words: readonly string[]): Promise<number> {
   return 2;
 }
 
-run(process.argv.slice(2)).then(process.exit, (error: unknown) => {
+/** A server must stop even if nobody reads its log. */
+const SERVERS = /^(supervised-)?(start|emulator|node)$/;
+
+/** `process.exit` would drop what a slow reader of a pipe has not taken yet. */
+async function exit(code: number): Promise<void> {
+  if (!SERVERS.test(process.argv[2] ?? ''))
+    for (const stream of [process.stdout, process.stderr])
+      await new Promise((resolve) => stream.write('', resolve));
+  process.exit(code);
+}
+
+run(process.argv.slice(2)).then(exit, (error: unknown) => {
   terminal.err(`orrery: ${messageOf(error)}`);
-  process.exit(1);
+  return exit(1);
 });
