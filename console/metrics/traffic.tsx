@@ -22,13 +22,13 @@ interface Props {
 }
 
 /** The load over time. */
-export function Traffic({ slas: { load, stepSeconds }, history, containers, marks }: Props) {
+export function Traffic({ slas: { load }, history, containers, marks }: Props) {
   const { database, container } = useStore(route).params;
   const { summary, points } = load;
   const rate = (label: string, figure: string, isArea = true): Line => ({
     label,
     isArea,
-    values: points.map((point) => (point[figure] ?? 0) / stepSeconds),
+    values: points.map((point) => (point.seconds ? (point[figure] ?? 0) / Math.max(1, point.seconds) : null)),
   });
   const statuses = Object.keys(summary).filter((name) => /^\d+$/.test(name));
   const failed = statuses.reduce((sum, status) => sum + (summary[status] ?? 0), 0);

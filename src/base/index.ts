@@ -46,6 +46,7 @@ export {
 } from './exact-json.ts';
 export { FieldExtractor } from './fields/field-extractor.ts';
 export { isNumberAt, NumberReader, wordsOf } from './fields/number-reader.ts';
+export { endOfPrintedNumber } from './fields/printed-numbers.ts';
 export { shortStringIn } from './fields/short-strings.ts';
 export { Sieve, type SieveTerm, type TextSpan } from './fields/sieve.ts';
 export type { ValueInterval } from './fields/value-test.ts';
@@ -90,7 +91,6 @@ export { fmix32, hashText, murmur3x64Hash128, murmur3x64Steps, murmur3x86Hash32 
 export { NAME_HASH_SEED, NameStack, nextNameHash } from './name-stack.ts';
 export { nearestName } from './nearest-name.ts';
 export type { BlobLocation, ObjectLocation, S3Keys, S3Location, WebIdentity } from './object-location.ts';
-export { endOfPrintedNumber } from './fields/printed-numbers.ts';
 export { sameSecret } from './same-secret.ts';
 export { ScratchBuffer } from './scratch-buffer.ts';
 export { SerialQueue } from './serial-queue.ts';

@@ -124,7 +124,9 @@ function brokenLinksOf(regions: readonly TopologyLine[]): { from: string; to: st
   return running.flatMap(({ name, peers }) =>
     peers
       .filter(({ region }) => running.some((one) => one.name === region))
-      .flatMap(({ region, isConnected, isRelayed }) => (isConnected || isRelayed ? [] : { from: region, to: name })),
+      .flatMap(({ region, isConnected, isRelayed }) =>
+        isConnected || isRelayed ? [] : { from: region, to: name },
+      ),
   );
 }
 
@@ -135,7 +137,8 @@ function describeReplication(regions: readonly TopologyLine[], lines: readonly R
     const operations = peers.reduce((total, { lag }) => total + lag.operations, 0);
     const ms = Math.round(Math.max(0, ...peers.map(({ lag }) => lag.ms)));
     const lag = `lag ${operations} operations ${ms} ms`;
-    if (own.length === 0) return isRunning || peers.length === 0 ? [] : `${name.padEnd(width)}  not running  ${lag}`;
+    if (own.length === 0)
+      return isRunning || peers.length === 0 ? [] : `${name.padEnd(width)}  not running  ${lag}`;
     const sum = (field: 'siblings' | 'tombstones' | 'conflicts'): number =>
       own.reduce((total, line) => total + (line[field] ?? 0), 0);
     return (

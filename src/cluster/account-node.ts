@@ -23,7 +23,6 @@ import {
   writeRegionFor,
   writeRegions,
 } from '../account/index.ts';
-import { UnservedRequests } from '../engine/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import { AccountAccess } from '../region/index.ts';
 import type { Channel, Network, NetworkListener } from '../runtime/index.ts';
@@ -60,13 +59,12 @@ export class AccountNode {
   readonly peers: Peers;
   readonly members: Members;
   readonly router: ClientRouter;
-  readonly unserved = new UnservedRequests();
+  readonly slowLog: SlowLog;
   /** The shards that the node holds, or watches while they are vacant. */
   readonly shards = new Map<number, Shard>();
   readonly seat: AccountSeat;
   readonly standsInForLiveRegion: ReturnType<typeof standInTest>;
   readonly #options: AccountNodeOptions;
-  readonly #slowLog: SlowLog;
   readonly #listeners: NetworkListener[] = [];
   readonly #link: AccountLink;
   readonly #faults: NodeFaults;
@@ -98,7 +96,7 @@ export class AccountNode {
     const { address, management, supervision, canGrow } = options;
     const { runtime, logger, region, network, keys, settings } = options.shared;
     this.#options = options;
-    this.#slowLog = new SlowLog(runtime, settings);
+    this.slowLog = new SlowLog(runtime, settings);
     const isSupervised = supervision !== undefined;
     const onSilence = (node: string) => this.members.check(node, false);
     const onFailure = (node: string) => this.members.check(node, true);
@@ -269,7 +267,6 @@ export class AccountNode {
         options: this.#options,
         placement: this.#placement,
         apiNodes: this.#apiNodes,
-        slowLog: this.#slowLog,
         faults: this.#faults,
         held: this.#held,
       }),
@@ -311,7 +308,7 @@ export class AccountNode {
       region,
       apiPorts: this.#options.apiPorts,
       announcedPorts: announcedPorts(this.#options),
-      unserved: this.unserved,
+      counter: this.slowLog.requests,
       detour: this.#detour,
       calls: this.#calls,
       shard: () => this.#placement.front(),
@@ -357,8 +354,7 @@ export class AccountNode {
     return {
       ...this.#options.shared,
       network: this.#faults.network(this.#options.shared.network),
-      unserved: this.unserved,
-      slowLog: this.#slowLog,
+      slowLog: this.slowLog,
       requestFaults: this.#faults.requests,
       ...regionEndpoints(this.members, () => this.account, this.#options.endpoints, this.#faults),
       // On one machine, a region's first process has all connections.

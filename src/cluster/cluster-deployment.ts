@@ -243,9 +243,9 @@ export class ClusterDeployment implements Deployment {
     ).includes(false);
   }
 
-  takeUnserved(region: string): Promise<ListenerCounts[]> {
+  takeCounts(region: string): Promise<ListenerCounts[]> {
     return this.readings.gather(region, (address) =>
-      this.#options.peers.call(address, 'takeUnserved', undefined),
+      this.#options.peers.call(address, 'takeCounts', undefined),
     );
   }
 

@@ -2,7 +2,6 @@
 import { type AccountState, clusterVersionOf } from '../account/index.ts';
 import type { RegionMetrics } from '../api/management/index.ts';
 import { Histogram } from '../base/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import type { AccountNodeOptions } from './account-node-options.ts';
 import type { HeldShards } from './held-shards.ts';
@@ -21,7 +20,7 @@ import { collectedHorizons } from './standby.ts';
 interface Answering {
   readonly members: Members;
   readonly router: ClientRouter;
-  readonly unserved: UnservedRequests;
+  readonly slowLog: SlowLog;
   readonly shards: ReadonlyMap<number, Shard>;
   readonly account: AccountState | undefined;
   readonly isReady: boolean;
@@ -31,13 +30,13 @@ interface HandlerParts {
   readonly options: AccountNodeOptions;
   readonly placement: NodeShards;
   readonly apiNodes: RegionApiNodes;
-  readonly slowLog: SlowLog;
   readonly faults: NodeFaults;
   readonly held: HeldShards;
 }
 
 export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<NodeHandlers> {
-  const { options, placement, apiNodes, slowLog, faults, held } = parts;
+  const { options, placement, apiNodes, faults, held } = parts;
+  const { slowLog } = node;
   const leased = (shard: number) => node.shards.get(shard)?.leased;
   return {
     backup: ({ shard, request }) => leased(shard)?.region?.storage?.backup(request),
@@ -58,14 +57,10 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
       return node.members.takeList(call);
     },
     status: (shard) => leased(shard)?.status(),
-    metrics: (shard) => withPointLatencies(node.shards.get(shard)?.metrics()),
+    metrics: (shard) => forVersion3(node.shards.get(shard)?.metrics()),
     silences: (shard) => leased(shard)?.region?.silences(),
     fill: (shard) => leased(shard)?.fill(),
-    takeUnserved: () => ({
-      ...node.unserved.take(),
-      latencies: slowLog.latencies.take(),
-      decided: slowLog.decided.take(),
-    }),
+    takeCounts: () => slowLog.takeCounts(),
     peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
     runningOperations: () => slowLog.running.list(),
     cancelOperation: (id) => slowLog.running.cancel(id),
@@ -92,10 +87,17 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
   };
 }
 
-/** A coordinator of cluster version 3 adds up these histograms, although it shows nothing of them. */
-function withPointLatencies(metrics: RegionMetrics | undefined): RegionMetrics | undefined {
+/** A coordinator of cluster version 3 adds up these fields, and fails without them. */
+function forVersion3(metrics: RegionMetrics | undefined): RegionMetrics | undefined {
   if (metrics === undefined) return undefined;
   const empty = new Histogram([], { isFine: true }).snapshot();
-  const usage = { ...metrics.usage, pointLatencyMs: { read: empty, write: empty } };
-  return { ...metrics, usage };
+  const containers = metrics.usage.containers.map((one) => ({ ...one, requests: [] }));
+  const usage = {
+    ...metrics.usage,
+    containers,
+    rateLimited: 0,
+    pointLatencyMs: { read: empty, write: empty },
+  };
+  const padded = { ...metrics, operations: [], usage };
+  return padded;
 }

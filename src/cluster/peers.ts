@@ -56,7 +56,7 @@ export interface NodeCalls {
   silences(shard: number): Silences | undefined;
   fill(shard: number): ShardFill | undefined;
   /** What the node has counted since the previous call. */
-  takeUnserved(): ListenerCounts;
+  takeCounts(): ListenerCounts;
   /** For each shard that the node leads. */
   peerLagsMs(): Record<string, number>[];
   slowOperations(): SlowOperation[];

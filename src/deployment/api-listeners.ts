@@ -5,10 +5,10 @@ import {
   CQL_SETUP_MS,
   odataError,
   refuseConnection,
-  tableRequestKind,
+  unservedTable,
 } from '../api/protocol/index.ts';
 import type { ApiPort, CertificateFiles } from '../config/index.ts';
-import type { UnservedKind } from '../engine/index.ts';
+import { type EndedRequest, REFUSED_CONNECTION } from '../monitor/index.ts';
 import { UNAVAILABLE } from '../region/index.ts';
 import {
   type Connection,
@@ -52,7 +52,7 @@ export interface ApiListeners {
 }
 
 interface ApiHooks {
-  readonly onUnserved?: ((kind: UnservedKind | undefined) => void) | undefined;
+  readonly onUnserved?: ((request: EndedRequest | undefined) => void) | undefined;
   readonly hold?: Hold | undefined;
   /** Gets each response of the Table API before it is sent. */
   readonly amend?: (response: HttpResponse) => HttpResponse;
@@ -75,9 +75,9 @@ export async function listenApis(
   { onUnserved, hold, amend }: ApiHooks = {},
 ): Promise<ApiListeners & Pick<ApiConnections, 'release'>> {
   const { host, tls, origins, proxies } = options;
-  const connections = new ApiConnections(target, () => onUnserved?.('connection'), hold);
+  const connections = new ApiConnections(target, () => onUnserved?.(REFUSED_CONNECTION), hold);
   const unavailable = (request: HttpRequest): HttpResponse => {
-    onUnserved?.(tableRequestKind(request));
+    onUnserved?.(unservedTable(request));
     return UNAVAILABLE;
   };
   const listeners = await listenEach(options, (api, port) => {

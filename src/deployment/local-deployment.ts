@@ -59,10 +59,7 @@ export interface LocalDeploymentOptions
 }
 
 export interface RegionListening {
-  open(
-    region: string,
-    answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'>,
-  ): Promise<void>;
+  open(region: string, answering: Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'slowLog'>): Promise<void>;
   /** From now on, the listener tells its clients to switch to other regions. */
   retire(region: string): void;
 }
@@ -209,7 +206,7 @@ export class LocalDeployment implements Deployment {
   }
 
   /** The request handlers of one region. */
-  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'unserved'> {
+  listenerOf(region: string): Pick<LocalRegion, 'handle' | 'refuse' | 'apis' | 'slowLog'> {
     return this.#member(region);
   }
 
@@ -285,9 +282,8 @@ export class LocalDeployment implements Deployment {
     return [this.#member(region).slowLog.costs?.take(mode)];
   }
 
-  async takeUnserved(region: string): Promise<ListenerCounts[]> {
-    const { unserved, slowLog } = this.#member(region);
-    return [{ ...unserved.take(), latencies: slowLog.latencies.take(), decided: slowLog.decided.take() }];
+  async takeCounts(region: string): Promise<ListenerCounts[]> {
+    return [this.#member(region).slowLog.takeCounts()];
   }
 
   async close(): Promise<void> {

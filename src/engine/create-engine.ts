@@ -31,7 +31,6 @@ import type { DeciderQuestion, Place, RequestHandlers } from './links/questions.
 import type { ScriptExecution } from './messages.ts';
 import { timedConflicts, withDeadlines } from './metering/deadline-layer.ts';
 import { MergedRanges } from './metering/merged-ranges.ts';
-import { Meter } from './metering/meter.ts';
 import { OperationRunner } from './metering/operation-runner.ts';
 import { Deadlines } from './requests/deadlines.ts';
 import { TokenSeal } from './requests/token-seal.ts';
@@ -50,10 +49,6 @@ export interface EngineParts {
   /** The same items for requests that other regions forwarded: these are never forwarded again. */
   readonly localItems: Items;
   readonly serveForwarded: ServeForwarded;
-  /**
-   * Counts the outcomes of client operations. A forwarded operation is counted by the region that sent it.
-   */
-  readonly meter: Meter;
   usage(): RegionUsage;
   /** The loads of this shard's partitions since the previous call. */
   takeLoads(): PartitionLoad[];
@@ -95,7 +90,7 @@ export function createEngine(options: EngineOptions): EngineParts {
   const shared = createSharedParts(options, partitions);
   const { containers, seal, snapshots } = shared;
   const { items, execute, conflicts, serve, ...forwarding } = createDecidedOperations(options, shared);
-  const { runner, deadlines, meter, governor, prober, loads } = createMetering(options, shared, items);
+  const { runner, deadlines, governor, prober, loads } = createMetering(options, shared, items);
   const { hub, retention } = createConflictJobs(options, shared);
   const keyProposals = new KeyProposals({ ...options, containers, partitions });
   const stopSharing = options.sharedBudgets?.start();
@@ -125,7 +120,6 @@ export function createEngine(options: EngineOptions): EngineParts {
       question.kind === 'keys'
         ? keyProposals.answer(question).then((answer) => ({ answer }))
         : serve(question),
-    meter,
     usage: () => ({ ...governor.snapshot(), probes: prober.snapshot() }),
     takeLoads: () => loads.take(runtime.monotonicMs(), ownPartitions(options)),
     probe: () => prober.tick(),
@@ -243,7 +237,6 @@ function createSharedParts(options: EngineOptions, partitions: RegionPartitions)
 interface Metering {
   readonly runner: OperationRunner;
   readonly deadlines: Deadlines;
-  readonly meter: Meter;
   readonly governor: Governor;
   readonly prober: Prober;
   readonly loads: PartitionLoads;
@@ -261,7 +254,7 @@ function ownPartitions({ directory: { state }, host }: EngineOptions) {
   );
 }
 
-/** Deadlines, counting and rate limiting for clients. The prober's operations get only deadlines. */
+/** Deadlines and rate limiting for clients. The prober's operations get only deadlines. */
 function createMetering(options: EngineOptions, { news }: SharedParts, items: Items): Metering {
   const { settings, runtime, region, origin, directory, host, gate, sharedBudgets } = options;
   const deadlines = new Deadlines(runtime, options.operationTimeoutMs, options.lease?.extraMs);
@@ -269,8 +262,8 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
   const loads = new PartitionLoads(runtime.monotonicMs());
   // Only an account that may have several shards is balanced.
   const counted = options.otherShards && loads;
-  const runnerFor = (meter: Meter, governor?: Governor): OperationRunner =>
-    new OperationRunner({ runtime, directory, deadlines, news, ranges, meter, governor, loads: counted });
+  const runnerFor = (governor?: Governor): OperationRunner =>
+    new OperationRunner({ runtime, directory, deadlines, news, ranges, governor, loads: counted });
   const sizeOf = ({ partitions }: ListedRange) => {
     const size: Record<'bytes' | 'items' | 'conditionRaces', number> & Partial<Record<DiscardCause, number>> =
       {
@@ -288,18 +281,17 @@ function createMetering(options: EngineOptions, { news }: SharedParts, items: It
     }
     return size;
   };
-  const meter = new Meter();
   const governor = new Governor({ settings, runtime, directory, sharedBudgets, sizeOf });
   const prober = new Prober({
     runtime,
     directory,
     region,
     origin,
-    items: withDeadlines(items, runnerFor(new Meter())),
+    items: withDeadlines(items, runnerFor()),
     intervalMs: (settings?.probeSeconds ?? 0) * 1000,
     timeoutMs: options.operationTimeoutMs,
   });
-  return { runner: runnerFor(meter, governor), deadlines, meter, governor, prober, loads };
+  return { runner: runnerFor(governor), deadlines, governor, prober, loads };
 }
 
 function createConflictJobs(

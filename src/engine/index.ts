@@ -89,7 +89,6 @@ export type {
   ScriptExecution,
   TriggerNames,
 } from './messages.ts';
-export type { OperationCounts } from './metering/meter.ts';
 export type {
   Body,
   Change,
@@ -117,7 +116,6 @@ export { defineItems, isReadOperation, operationOf } from './operations.ts';
 export { refusalCharge } from './requests/charge.ts';
 export { ITEM_QUOTA, itemUsage } from './requests/item-quota.ts';
 export { isOverload } from './requests/overload.ts';
-export { type UnservedCounts, type UnservedKind, UnservedRequests } from './requests/unserved.ts';
 export { decodeError, encodeError, type WireError } from './requests/wire-error.ts';
 export { growingEngine } from './routing/growing-engine.ts';
 export { createRoutedEngine } from './routing/routed-engine.ts';
@@ -135,6 +133,7 @@ export {
   strictContextOf,
   strictRefusalOf,
 } from './strict-refusals.ts';
+export { isOverBudget } from './throughput/governor.ts';
 export type { PartitionLoad } from './throughput/partition-loads.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';
 export { SharedBudgets } from './throughput/shared-budgets.ts';

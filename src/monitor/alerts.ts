@@ -3,6 +3,7 @@ import { type Logger, SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import type { Cancel, PostWebhook, Runtime } from '../runtime/index.ts';
 import { type AlertRule, type Condition, OPERATORS } from './alert-rule.ts';
+import { METRICS } from './catalogue.ts';
 import type { Documents } from './files.ts';
 import type { History } from './history.ts';
 import { type AlertEvent, notificationOf } from './notification.ts';
@@ -121,12 +122,24 @@ export class Alerts {
   #check({ metric, aggregation, operator, threshold, dimensions, excluded }: Condition, seconds: number) {
     const { history } = this.#options;
     const splitBy = Object.keys(dimensions).filter((name) => dimensions[name]?.includes('*'));
-    const series = history.query(metric, { ...history.last(seconds * 1000), dimensions, excluded, splitBy });
-    const judge = (summary?: Parameters<typeof aggregate>[1]) => {
-      const value = aggregate(metric, summary, aggregation);
-      return { value, isMet: value !== null && OPERATORS[operator](value, threshold) };
-    };
-    return series.map(({ whole }) => judge(whole)).find(({ isMet }) => isMet) ?? judge(series[0]?.whole);
+    const [ended, running] = history.windows(seconds * 1000);
+    // The running interval is incomplete, so a count is the higher one of the two windows. Any other value
+    // does not grow with its window, which may therefore cover both.
+    const isCount = METRICS[metric].kind === 'events' || aggregation === 'Count' || aggregation === 'Total';
+    const values = new Map<string, number>();
+    for (const span of isCount ? [ended, running] : [{ fromMs: ended.fromMs, toMs: running.toMs }])
+      for (const { labels, whole } of history.query(metric, { ...span, dimensions, excluded, splitBy })) {
+        const [key, value] = [JSON.stringify(labels), aggregate(metric, whole, aggregation)];
+        if (value !== null) values.set(key, Math.max(value, values.get(key) ?? value));
+      }
+    const judge = (value: number | null) => ({
+      value,
+      isMet: value !== null && OPERATORS[operator](value, threshold),
+    });
+    const results = [...values.values()].map(judge);
+    return (
+      results.find(({ isMet }) => isMet) ?? results[0] ?? judge(aggregate(metric, undefined, aggregation))
+    );
   }
 
   #toggle(rule: RuleStatus): void {

@@ -59,8 +59,7 @@ export class History {
   }
 
   /** `provisional` values are still growing. They are not stored, and count only until the next call. */
-  *add(samples: Samples, provisional: Samples = new Map()): Steps<void> {
-    const atMs = Math.floor(this.#runtime.nowMs());
+  *add(samples: Samples, provisional: Samples = new Map(), atMs = this.#runtime.nowMs()): Steps<void> {
     this.#provisional = { atMs, samples: provisional };
     for (const tier of this.#tiers) yield* tier.add(atMs, samples);
   }
@@ -71,6 +70,25 @@ export class History {
     return { fromMs: toMs - lengthMs, toMs };
   }
 
+  /**
+   * The two spans of `lengthMs`, rounded to whole intervals, that are nearest to now: the one that has
+   * ended, and the one that ends with the running interval.
+   */
+  windows(lengthMs: number): [ended: TimeSpan, running: TimeSpan] {
+    const endedMs = Math.floor(this.#runtime.nowMs() / SAMPLE_MS) * SAMPLE_MS;
+    const until = (toMs: number) => ({ fromMs: toMs - Math.round(lengthMs / SAMPLE_MS) * SAMPLE_MS, toMs });
+    return [until(endedMs), until(endedMs + SAMPLE_MS)];
+  }
+
+  /** The start of the oldest interval at the resolution of a query from `fromMs`; infinite without any. */
+  firstMs(name: MetricName, fromMs: number): number {
+    return this.#tierFor(name, fromMs).firstMs;
+  }
+
+  #tierFor(name: MetricName, fromMs: number): Tier {
+    return this.#tiers.find((one) => one.covers(name, fromMs, this.#runtime.nowMs())) ?? this.#coarsest;
+  }
+
   /** Uses the finest resolution that covers the span. @throws DatabaseError for an unknown dimension. */
   query(name: MetricName, query: MetricQuery): Series[] {
     return finish(this.querySteps(name, query));
@@ -79,7 +97,7 @@ export class History {
   /** Like `query`, but yields after each interval. */
   *querySteps(name: MetricName, query: MetricQuery): Steps<Series[]> {
     const { fromMs, toMs, stepMs } = query;
-    const tier = this.#tiers.find((one) => one.covers(name, fromMs, this.#runtime.nowMs())) ?? this.#coarsest;
+    const tier = this.#tierFor(name, fromMs);
     const included = matchers(name, query.dimensions);
     const excluded = matchers(name, query.excluded);
     const columns = (query.splitBy ?? []).map((dimension) => columnOf(name, dimension));

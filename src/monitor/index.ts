@@ -71,11 +71,20 @@ export {
   ReplicationLags,
   rangeKey,
 } from './replication-lags.ts';
-export type { LatencyKind, ListenerCounts } from './request-latencies.ts';
+export {
+  type EndedRequest,
+  type Ending,
+  isOwnLimit,
+  REFUSED_CONNECTION,
+  type RequestKind,
+  unservedRequest,
+} from './requests/ended-request.ts';
+export { type DescribedResponse, RequestCounter } from './requests/request-counter.ts';
 export { CANCELLED_MESSAGE, type RunningFacts, type RunningOperation } from './running-operations.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export {
+  type ListenerCounts,
   SLOW_OPERATIONS_MAX,
   SlowLog,
   type SlowOperation,

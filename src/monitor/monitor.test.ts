@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { monitoredRegions } from '../../test/kit/monitored-regions.ts';
 import { PATH, RegionDeployment } from '../../test/kit/region-deployment.ts';
 import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
 import { finish, Histogram, loggerOf } from '../base/index.ts';
@@ -16,6 +17,7 @@ async function open() {
     settings: { rateLimit: true, probeSeconds: 5 },
   });
   const runtime = world.runtime.forRegion('monitor');
+  const { deployment, create: write } = monitoredRegions(world);
   const hook = { failure: undefined, received: [] };
   const lines = [];
   const options = {
@@ -23,23 +25,12 @@ async function open() {
     disk: new SimulatedDisk({ random: () => 0.5 }).mount(runtime),
     folder: 'monitor',
     logger: loggerOf((line) => lines.push(line)),
-    deployment: {
-      regions: world.names,
-      directory: world.directory,
-      takeUnserved: async () => [],
-      metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
-    },
+    deployment,
     async post(_url, body) {
       if (hook.failure === undefined) hook.received.push(JSON.parse(body).data.essentials);
       return hook.failure;
     },
   };
-  let id = 0;
-  const create = () => {
-    const body = Buffer.from(JSON.stringify({ id: `${id++}`, pk: 'p' }));
-    return world.items('A').create({ path: PATH, partitionKey: ['p'], body });
-  };
-  const write = (length) => world.until(Promise.allSettled(Array.from({ length }, create)));
   const start = () => world.until(openMonitor({ ...options, documents: new Files(options) }));
   return { world, options, hook, lines, write, start, monitor: await start() };
 }
@@ -61,7 +52,8 @@ test('the report counts each request once, across restarts of a region and of th
   await world.until(monitor.close());
   const { account, regions, storage } = slaReport(monitor, HOUR_MS);
   expect(account.summary).toMatchObject({ requests: 103, throttled: 19, throughput: 100, consistency: 100 });
-  expect(account.summary.requestUnits).toBeCloseTo(84 * 5.9);
+  // The response to a throttled request names a charge of 1.
+  expect(account.summary.requestUnits).toBeCloseTo(84 * 5.9 + 19);
   expect(regions[1].summary).toMatchObject({ requests: 0, availability: null, consistency: 100 });
   expect(storage[0]).toMatchObject({ region: 'A', ...PATH, items: 84 });
   const next = await start();
@@ -97,6 +89,52 @@ test('the lag shows an outage that ends between two samples', async () => {
   world.heal();
   await world.run(25_000);
   expect(slaReport(monitor, HOUR_MS).account.summary.replicationLagMs).toBeGreaterThan(2500);
+});
+
+test('an alert counts its window and no more', async () => {
+  const { world, write, monitor } = await open();
+  const conditions = [{ metric: 'TotalRequests', operator: 'GreaterThan', threshold: 30 }];
+  await world.until(monitor.alerts.put(parseAlertRule('busy', { conditions, windowSeconds: 10 })));
+  const values = [];
+  for (let second = 0; second < 45; second++) {
+    const endMs = world.runtime.elapsedMs + 1000;
+    await write(2);
+    await world.run(endMs - world.runtime.elapsedMs);
+    if (second % 7 === 0) await world.until(monitor.refresh().then(() => monitor.alerts.evaluate()));
+    values.push(monitor.alerts.rules[0].values[0]);
+  }
+  expect(values.slice(22).filter((value) => Math.abs(value - 20) > 2)).toEqual([]);
+  expect(monitor.alerts.events).toEqual([]);
+});
+
+test('a dropped container keeps its last requests', async () => {
+  const { world, write, monitor } = await open();
+  await write(3);
+  await world.until(world.region('A').engine.resources.deleteContainer(PATH));
+  await write(2);
+  await world.until(monitor.refresh());
+  const query = { ...monitor.history.last(HOUR_MS), splitBy: ['CollectionName', 'StatusCode'] };
+  await write(1);
+  await world.until(monitor.refresh());
+  const series = monitor.history.query('TotalRequests', { ...query, toMs: query.toMs + HOUR_MS });
+  expect(series.map(({ labels, whole }) => [...labels, whole.count])).toEqual([
+    [PATH.container, '201', 3],
+    [PATH.container, '404', 2],
+    ['<empty>', '404', 1],
+  ]);
+});
+
+test('the lag has the age of writes from before a restart of their region', async () => {
+  const { world, write, monitor } = await open();
+  await world.run(2000);
+  world.isolate('B');
+  await write(7);
+  await world.run(40_000);
+  world.crash('A');
+  await world.start('A');
+  await world.run(20_000);
+  const [lag] = monitor.lags.update(monitor.state, []).filter(({ region }) => region === 'B');
+  expect(lag).toMatchObject({ operations: 7, ms: expect.toSatisfy((ms) => ms > 59_000 && ms < 66_000) });
 });
 
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {

@@ -1,6 +1,5 @@
 import { type AccountState, type Directory, isRateLimited } from '../account/index.ts';
 import { finishInTurns, type Logger, SerialQueue, type Settings } from '../base/index.ts';
-import type { UnservedCounts } from '../engine/index.ts';
 import {
   type Cancel,
   CooperativeScheduler,
@@ -15,9 +14,14 @@ import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
 import { ReplicationLags } from './replication-lags.ts';
-import type { ListenerCounts } from './request-latencies.ts';
+import { RequestTotals } from './requests/request-totals.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
-import { slowThresholdMs } from './slow-log.ts';
+import { type ListenerCounts, slowThresholdMs } from './slow-log.ts';
+
+/** Timers can fire a little early. */
+const TIMER_SLACK_MS = 10;
+/** Regions and links may still be starting, so no health check comes sooner after the monitor opens. */
+const SETTLING_MS = 5000;
 
 export interface MonitorOptions {
   readonly runtime: Runtime;
@@ -31,7 +35,7 @@ export interface MonitorOptions {
     readonly directory: Pick<Directory, 'state' | 'onChange'>;
     /** Undefined if the region is down. */
     metrics(region: string): Promise<RegionReading | undefined>;
-    takeUnserved(region: string): Promise<readonly ListenerCounts[]>;
+    takeCounts(region: string): Promise<readonly ListenerCounts[]>;
   };
 }
 
@@ -56,8 +60,9 @@ export class Monitor {
   readonly #readings = new Map<string, RegionReading>();
   /** Since the monitor opened. */
   readonly decided = new DecidedWrites();
-  readonly #unserved = new Map<string, UnservedCounts>();
+  readonly requests = new RequestTotals();
   #sampledState: AccountState;
+  #sampledMs: number;
   /** A sample that has not begun yet, which concurrent callers share. */
   #queued: Promise<void> | undefined;
   #cancel: Cancel | undefined;
@@ -69,6 +74,7 @@ export class Monitor {
     this.#options = options;
     this.#files = options.documents;
     this.#openedMs = options.runtime.nowMs();
+    this.#sampledMs = this.#openedMs;
     this.#sampledState = this.state;
     this.history = new History(options.runtime);
     this.lags = new ReplicationLags(options.runtime);
@@ -104,11 +110,6 @@ export class Monitor {
   /** The last reading of each region, in failover order. */
   get readings(): RegionReading[] {
     return this.state.regions.flatMap(({ name }) => this.#readings.get(name) ?? []);
-  }
-
-  /** The region's unserved requests since the monitor opened. */
-  unservedIn(region: string): UnservedCounts {
-    return this.#unserved.get(region) ?? { read: 0, write: 0, connection: 0 };
   }
 
   async open(): Promise<void> {
@@ -151,16 +152,15 @@ export class Monitor {
   #schedule(): void {
     if (this.#isClosed) return;
     const { runtime } = this.#options;
-    // Aims at the middle of the next interval, so that timer drift leaves no interval without a sample. The
-    // wait never exceeds one interval, since throughput budgets remember their peaks only briefly.
-    const delayMs = Math.min(SAMPLE_MS, 1.5 * SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS));
+    // A sample at the end of each interval makes the interval hold what happened in it, and no more.
+    const delayMs = SAMPLE_MS - (runtime.nowMs() % SAMPLE_MS) + TIMER_SLACK_MS;
     this.#cancel = runtime.after(delayMs, () => {
       void this.#inBackground(() => this.#tick()).then(() => this.#schedule());
     });
   }
 
   async #tick(): Promise<void> {
-    await this.#sample(true);
+    await this.#sample(Math.abs(this.#options.runtime.nowMs() - this.#openedMs) >= SETTLING_MS);
     await this.alerts.evaluate();
     await this.#events.save(this.#files);
     const isDue = this.#ticks++ % (MINUTE_MS / SAMPLE_MS) === 0;
@@ -176,31 +176,30 @@ export class Monitor {
 
   async #sample(isHealthCheck: boolean): Promise<void> {
     const { deployment, runtime } = this.#options;
+    // The first sample after the end of an interval has that interval's last counts.
+    const nowMs = runtime.nowMs();
+    const intervalMs = nowMs - (nowMs % SAMPLE_MS);
+    const atMs = this.#sampledMs < intervalMs ? intervalMs - 1 : nowMs;
+    this.#sampledMs = nowMs;
     const turn = new CooperativeScheduler(runtime).begin();
     const answers = await Promise.all(
       deployment.regions.map((region) =>
-        Promise.all([region, deployment.metrics(region), deployment.takeUnserved(region)]),
+        Promise.all([region, deployment.metrics(region), deployment.takeCounts(region)]),
       ),
     );
     const readings = answers.flatMap(([, reading]) => reading ?? []);
     const { state } = this;
-    const sampler = new Sampler(state);
+    const sampler = new Sampler(state, this.#sampledState);
     const lags = this.lags.update(state, readings);
     if (isHealthCheck) {
       sampler.addHealth(readings);
       for (const line of this.#events.noteHealth(state, readings)) this.#options.logger.warn(line);
     }
-    for (const [region, , unserved] of answers) {
-      for (const { latencies, decided = [], ...counts } of unserved) {
-        for (const count of decided) this.decided.add(count);
-        if (latencies !== undefined) sampler.addLatencies(region, latencies);
-        sampler.addUnserved(region, counts);
-        const { read, write, connection } = this.unservedIn(region);
-        this.#unserved.set(region, {
-          read: read + counts.read,
-          write: write + counts.write,
-          connection: connection + counts.connection,
-        });
+    for (const [region, , ofProcesses] of answers) {
+      for (const counts of ofProcesses) {
+        for (const count of counts.decided ?? []) this.decided.add(count);
+        sampler.addRequests(region, counts);
+        this.requests.add(region, counts);
       }
     }
     for (const reading of readings) {
@@ -209,9 +208,9 @@ export class Monitor {
       this.#readings.set(reading.region, reading);
     }
     sampler.addLags(lags);
-    const samples = new Map([...sampler.finish(this.#sampledState), ...this.backups.samples]);
+    const samples = new Map([...sampler.finish(), ...this.backups.samples]);
     this.#sampledState = state;
-    await finishInTurns(this.history.add(samples, overdueWrites(this.readings)), turn);
+    await finishInTurns(this.history.add(samples, overdueWrites(this.readings), atMs), turn);
     await this.backups.addDefaultRule();
   }
 

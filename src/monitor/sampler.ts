@@ -1,23 +1,16 @@
-/** Turns the regions' cumulative counters into samples of the catalogue's metrics. */
+/** Turns the listeners' counts and the regions' cumulative counters into samples of the catalogue's metrics. */
 import { type AccountState, rangesOf, servingRegions, userContainers } from '../account/index.ts';
 import type { HistogramSnapshot } from '../base/index.ts';
-import {
-  type ContainerConsumption,
-  DISCARD_CAUSES,
-  isReadOperation,
-  type OperationCounts,
-  type RegionUsage,
-  type UnservedCounts,
-} from '../engine/index.ts';
+import { type ContainerConsumption, DISCARD_CAUSES, type RegionUsage } from '../engine/index.ts';
 import type { MetricName } from './catalogue.ts';
 import type { Lag, PairLag, ProgressReading } from './replication-lags.ts';
-import type { Latencies } from './request-latencies.ts';
+import { outcomeOf } from './requests/ended-request.ts';
+import type { RequestCounts, RequestRow } from './requests/request-counter.ts';
 import { highestLowerBound, histogramSummary, type Summary, summaryOf, valuesAbove } from './summary.ts';
 import type { Row, Samples } from './tier.ts';
 
 /** What the monitor reads of a region. */
 export interface RegionReading extends ProgressReading {
-  readonly operations: readonly OperationCounts[];
   readonly usage: RegionUsage;
   readonly peers: readonly {
     readonly region: string;
@@ -58,13 +51,17 @@ export function overdueWrites(readings: readonly RegionReading[]): Samples {
 /** Collects the samples of one moment. */
 export class Sampler {
   readonly #state: AccountState;
+  readonly #before: AccountState;
+  #names: ReadonlySet<string | undefined> | undefined;
   readonly #samples = new Map<MetricName, Row[]>();
   /** The highest use of any budget, from 0 to 1, by the rid of the resource that has the offer. */
   readonly #utilization = new Map<string, number>();
   readonly #withOffer: ReadonlySet<string>;
 
-  constructor(state: AccountState) {
+  /** `before` is the account's state at the previous sample. */
+  constructor(state: AccountState, before: AccountState) {
     this.#state = state;
+    this.#before = before;
     this.#withOffer = new Set(Object.values(state.offers).map(({ resourceRid }) => resourceRid));
   }
 
@@ -75,17 +72,9 @@ export class Sampler {
     }
   }
 
-  /** Adds the requests and connections that failed before they reached a region's engine. */
-  addUnserved(region: string, counts: UnservedCounts): void {
-    for (const [kind, count] of Object.entries(counts))
-      this.#addRatio('ServiceAvailability', [region, kind], count, count);
-    const requests = counts.read + counts.write;
-    this.#addRatio('ThroughputCompliance', [region], requests, 0);
-    this.#add('TotalRequests', [region, EMPTY, EMPTY, EMPTY, '503'], summaryOf(requests, requests));
-  }
-
-  /** Adds the latencies that one process has measured. */
-  addLatencies(region: string, { read, write, query }: Latencies): void {
+  /** Adds what one process has counted. */
+  addRequests(region: string, { rows, latencies: { read, write, query } }: RequestCounts): void {
+    for (const row of rows) this.#addRow(region, row);
     this.#add('LatencyP99', [region, 'read'], histogramSummary(read));
     this.#add('LatencyP99', [region, 'write'], histogramSummary(write));
     this.#add('QueryLatencyP99', [region], histogramSummary(query));
@@ -94,7 +83,6 @@ export class Sampler {
   /** Adds what happened since `before`, or since the region opened. */
   addRegion(now: RegionReading, before: RegionReading | undefined): void {
     const { region, usage } = now;
-    this.#addOutcomes(now, before);
     for (const { target, reads, violations, skipped } of usage.probes) {
       const old = before?.usage.probes.find((probe) => probe.target === target) ?? {
         reads: 0,
@@ -124,9 +112,9 @@ export class Sampler {
     }
   }
 
-  /** Adds the metrics of the account as a whole; `before` is its state at the previous sample. */
-  finish(before: AccountState): Samples {
-    const state = this.#state;
+  /** Adds the metrics of the account as a whole. */
+  finish(): Samples {
+    const [state, before] = [this.#state, this.#before];
     if (before.regions[0]?.name !== state.regions[0]?.name) this.#add('RegionFailover', [], summaryOf(1));
     for (const container of userContainers(state)) {
       const names = namesOf(state, container.rid) ?? [];
@@ -145,38 +133,40 @@ export class Sampler {
     return this.#samples;
   }
 
-  #addOutcomes({ region, operations, usage }: RegionReading, before: RegionReading | undefined): void {
-    let [requests, throttled] = [0, 0];
-    for (const { operation, outcomes } of operations) {
-      const old = before?.operations.find((counts) => counts.operation === operation)?.outcomes;
-      const added = (outcome: keyof typeof outcomes) => outcomes[outcome] - (old?.[outcome] ?? 0);
-      const failed = added('failed') + added('timedOut');
-      const admitted = failed + added('ok') + added('refused');
-      this.#addRatio(
-        'ServiceAvailability',
-        [region, isReadOperation(operation) ? 'read' : 'write'],
-        admitted,
-        failed,
-      );
-      requests += admitted + added('throttled');
-      throttled += added('throttled');
-    }
-    const rateLimited = usage.rateLimited - (before?.usage.rateLimited ?? 0);
-    this.#addRatio('ThroughputCompliance', [region], requests, throttled - rateLimited);
+  #addRow(region: string, row: RequestRow): void {
+    const { operation, kind, status, count, charge } = row;
+    const outcome = outcomeOf(row);
+    const failed = outcome === 'failed' || outcome === 'timedOut' ? count : 0;
+    if (outcome !== 'throttled')
+      this.#addRatio('ServiceAvailability', [region, kind === 'query' ? 'read' : kind], count, failed);
+    if (kind === 'connection') return;
+    const unduly = outcome === 'throttled' && !row.isOwnLimit ? count : 0;
+    this.#addRatio('ThroughputCompliance', [region], count, unduly);
+    const place = [region, ...this.#placeOf(row)];
+    const labels = [...place, operation, String(status)];
+    this.#add('TotalRequests', labels, summaryOf(count, count));
+    this.#add('TotalRequestUnits', labels, summaryOf(charge, count));
+    if (outcome === 'throttled') this.#add('ThrottledRequests', place, summaryOf(count, count));
+  }
+
+  /** A dropped container keeps its last requests, but a name that a client has made up gets no series. */
+  #placeOf({ database, container, status, charge }: RequestRow): [string, string] {
+    const byRid = namesOf(this.#state, container) ?? namesOf(this.#before, container);
+    if (byRid !== undefined) return byRid;
+    const hasServed = status < 400 && charge > 0 && container !== '';
+    if (hasServed) return [database, container];
+    this.#names ??= new Set(
+      [this.#state, this.#before].flatMap((state) =>
+        userContainers(state).map(({ rid }) => namesOf(state, rid)?.join('/')),
+      ),
+    );
+    return this.#names.has(`${database}/${container}`) ? [database, container] : [EMPTY, EMPTY];
   }
 
   #addContainer(region: string, now: ContainerConsumption, before: ContainerConsumption | undefined): void {
     const record = this.#state.containers[now.rid];
     if (record === undefined) return;
     const place = [region, ...(namesOf(this.#state, now.rid) ?? [])];
-    for (const { operation, status, count, charge } of now.requests) {
-      const old = before?.requests.find((one) => one.operation === operation && one.status === status);
-      const added = count - (old?.count ?? 0);
-      const labels = [...place, operation, String(status)];
-      this.#add('TotalRequests', labels, summaryOf(added, added));
-      this.#add('TotalRequestUnits', labels, summaryOf(charge - (old?.charge ?? 0), added));
-      if (status === 429) this.#add('ThrottledRequests', place, summaryOf(added, added));
-    }
     const rangesBefore = new Map(before?.ranges.map((range) => [range.id, range]));
     for (const range of now.ranges) {
       const old = rangesBefore.get(range.id);

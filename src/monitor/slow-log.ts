@@ -2,9 +2,9 @@ import type { Settings } from '../base/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 import { CostLedger, type CostPlace } from './costs/cost-ledger.ts';
 import type { CostApi } from './costs/cost-report.ts';
-import { DecidedWrites } from './decided-writes.ts';
+import { type DecidedCount, DecidedWrites } from './decided-writes.ts';
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
-import { RequestLatencies } from './request-latencies.ts';
+import { RequestCounter, type RequestCounts } from './requests/request-counter.ts';
 import { RunningOperations } from './running-operations.ts';
 import { activeTelemetry } from './telemetry/active-telemetry.ts';
 import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
@@ -13,6 +13,11 @@ export interface SlowOperation extends OperationReport {
   /** When the operation ended, in Unix milliseconds. */
   readonly time: number;
   readonly durationMs: number;
+}
+
+/** What one process has counted for a region since the monitor last asked. */
+export interface ListenerCounts extends RequestCounts {
+  readonly decided?: readonly DecidedCount[];
 }
 
 export const SLOW_OPERATIONS_MAX = 500;
@@ -24,12 +29,12 @@ export function slowThresholdMs(settings: Settings | undefined): number {
   return settings?.slowMs ?? SLOW_MS_DEFAULT;
 }
 
-/** The latencies, costs, running and slow operations of the APIs that one process serves for a region. */
+/** The counts, costs, running and slow operations of the APIs that one process serves for a region. */
 export class SlowLog {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly thresholdMs: number;
   readonly running: RunningOperations;
-  readonly latencies: RequestLatencies;
+  readonly requests: RequestCounter;
   readonly decided = new DecidedWrites();
   /** Absent without `--report`. */
   readonly costs: CostLedger | undefined;
@@ -41,7 +46,7 @@ export class SlowLog {
     settings: Settings | undefined,
   ) {
     this.running = new RunningOperations(runtime);
-    this.latencies = new RequestLatencies(runtime);
+    this.requests = new RequestCounter(runtime);
     this.costs = settings?.report === true ? new CostLedger() : undefined;
     this.#runtime = runtime;
     this.thresholdMs = slowThresholdMs(settings);
@@ -68,6 +73,10 @@ export class SlowLog {
   noteDecided(api: CostApi, place: CostPlace, region: string, reason: string | undefined): void {
     this.decided.add({ api, region, count: 1 });
     if (reason !== undefined) this.costs?.noteDecided(api, place, reason);
+  }
+
+  takeCounts(): ListenerCounts {
+    return { ...this.requests.take(), decided: this.decided.take() };
   }
 
   isSlow(durationMs: number): boolean {

@@ -47,6 +47,10 @@ export class Tier {
     this.#dirtyFiles.add(this.#fileOf(startMs));
   }
 
+  get firstMs(): number {
+    return Math.min(...this.#intervals.keys());
+  }
+
   /** Whether nothing of the metric since `fromMs` has been evicted. */
   covers(name: MetricName, fromMs: number, nowMs: number): boolean {
     return nowMs - fromMs <= this.retentionMs && (fromMs >= this.#detailsFromMs || !DETAILS.includes(name));

@@ -2,7 +2,6 @@ import type { Directory, RegionEndpoint } from '../account/index.ts';
 import type { ApiNodes, RequestFaults } from '../api/protocol/index.ts';
 import type { AccountKeys, ClientOrigin } from '../api/sql/index.ts';
 import type { Logger } from '../base/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
 import type { SlowLog } from '../monitor/index.ts';
 import type { Disk, Network, Runtime } from '../runtime/index.ts';
 import type { ScriptRunner } from '../script/index.ts';
@@ -18,9 +17,10 @@ export interface LocalRegionOptions
     Pick<RegionOptions, 'settings' | 'lease' | 'leases' | 'moves' | 'sharedClockMs'>,
     Pick<RegionOptions, 'otherShards' | 'accountEngine' | 'shardLinks' | 'sharedBudgets'> {
   readonly media?: RegionMedia;
-  /** The counter that the shards and listeners of a process share; by default the region has its own. */
-  readonly unserved?: UnservedRequests | undefined;
-  /** Shared like `unserved`. */
+  /**
+   * The log that the shards and listeners of a node share. The node's router then counts the HTTP requests,
+   * because it may repeat them. By default the region has its own log, and counts them itself.
+   */
   readonly slowLog?: SlowLog | undefined;
   readonly requestFaults?: RequestFaults | undefined;
   /** The engine for the APIs, where the region's own has only one of several shards. */

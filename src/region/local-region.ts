@@ -10,8 +10,8 @@ import type {
   RegionStatus,
   ShardFill,
 } from '../api/management/index.ts';
+import { unservedSql } from '../api/sql/index.ts';
 import { SerialQueue } from '../base/index.ts';
-import { UnservedRequests } from '../engine/index.ts';
 import { DatabaseError } from '../errors/index.ts';
 import { SlowLog } from '../monitor/index.ts';
 import type { RegionApis } from './clients/region-apis.ts';
@@ -26,7 +26,6 @@ import { FillTally } from './storage/fill-tally.ts';
 
 export class LocalRegion {
   readonly name: string;
-  readonly unserved: UnservedRequests;
   readonly slowLog: SlowLog;
   readonly handle: RegionGate['handle'];
   readonly refuse: RegionGate['refuse'];
@@ -43,16 +42,16 @@ export class LocalRegion {
     const { runtime, directory, region } = options;
     this.name = region;
     this.#options = options;
-    this.unserved = options.unserved ?? new UnservedRequests();
     this.slowLog = options.slowLog ?? new SlowLog(runtime, options.settings);
-    this.#gate = new RegionGate({ runtime, directory, region, unserved: this.unserved });
-    this.handle = this.#gate.handle;
+    this.#gate = new RegionGate({ runtime, directory, region });
+    const httpCounter = options.slowLog === undefined ? this.slowLog.requests : undefined;
+    this.handle = httpCounter?.counting(this.#gate.handle, unservedSql) ?? this.#gate.handle;
     this.refuse = this.#gate.refuse;
     this.#opener = new RegionOpener(options, {
       gate: this.#gate,
       tally: this.#tally,
       slowLog: this.slowLog,
-      unserved: this.unserved,
+      httpCounter,
       turns: this.#turns,
       damage: () => this.#damage,
       onDamage: (damage) => this.#noteDamage(damage),

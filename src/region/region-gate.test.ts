@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { UnservedRequests } from '../engine/index.ts';
 import { RegionGate } from './region-gate.ts';
 
 test('after a failure of the store a write gets 503, and a bulk request, which may be half done, 408', () => {
@@ -7,7 +6,6 @@ test('after a failure of the store a write gets 503, and a bulk request, which m
     runtime: { uuid: () => '00000000-0000-4000-8000-000000000000', nowMs: () => 0 },
     directory: { state: { regions: [{ name: 'A' }] } },
     region: 'A',
-    unserved: new UnservedRequests(),
   });
   gate.open({ handler: () => ({ status: 500 }) });
   gate.isAdmitted = true;

@@ -7,17 +7,14 @@ import {
   isBatch,
   type Refusal,
   type SqlApi,
-  sqlRequestKind,
 } from '../api/sql/index.ts';
 import { Slots } from '../base/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
 import type { HttpHandler, HttpRefusal, HttpRequest, HttpResponse, Runtime } from '../runtime/index.ts';
 
 interface RegionGateOptions {
   readonly runtime: Runtime;
   readonly directory: Directory;
   readonly region: string;
-  readonly unserved: UnservedRequests;
 }
 
 /** The NoSQL API of one opening of the region. */
@@ -104,7 +101,7 @@ export class RegionGate {
     if (this.#paused !== undefined) return this.#paused.ended.then(() => this.handle(request));
     const target = this.isAdmitted ? this.#target : undefined;
     if (this.#isGone()) return this.#seeOff(request, target);
-    if (target === undefined) return this.#fail(request);
+    if (target === undefined) return this.#down(request);
     const answer = target.api.handler(request);
     return answer instanceof Promise
       ? this.#unlessKilled(request, target, answer)
@@ -118,7 +115,7 @@ export class RegionGate {
     if (response.status !== 500 || !target.hasStoreFailed) return response;
     // A single write reads the store before it is logged, so it had no effect. Part of a bulk request may
     // have.
-    return this.#fail(request, isBatch(request) ? this.#interrupted : this.#down);
+    return (isBatch(request) ? this.#interrupted : this.#down)(request);
   }
 
   /**
@@ -137,7 +134,7 @@ export class RegionGate {
       let isAbandoned = false;
       const slot = waiting.add(() => {
         isAbandoned = true;
-        resolve(this.#fail(request, this.#interrupted));
+        resolve(this.#interrupted(request));
       });
       void answer.then((response) => {
         if (isAbandoned) return;
@@ -152,10 +149,5 @@ export class RegionGate {
     const { state } = this.#options.directory;
     if (state !== this.#seen?.state) this.#seen = { state, isGone: isGone(state, this.#options.region) };
     return this.#seen.isGone;
-  }
-
-  #fail(request: HttpRequest, refusal = this.#down): HttpResponse {
-    this.#options.unserved.count(sqlRequestKind(request));
-    return refusal(request);
   }
 }

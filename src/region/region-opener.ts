@@ -1,9 +1,9 @@
 /** Opens a local region on its files, closes it, and reopens it after a failure of its store. */
 import { createSqlApi, type SqlApi } from '../api/sql/index.ts';
 import { AssertionError, type SerialQueue } from '../base/index.ts';
-import { guardDefinitions, RequestForwarder, type UnservedRequests } from '../engine/index.ts';
+import { guardDefinitions, RequestForwarder } from '../engine/index.ts';
 import { SegmentDamagedError } from '../log/index.ts';
-import type { SlowLog } from '../monitor/index.ts';
+import type { RequestCounter, SlowLog } from '../monitor/index.ts';
 import { type Cancel, isDiskFull, SpillFolder, sleep } from '../runtime/index.ts';
 import { type Store, StoreFailedError, setStoreAside } from '../store/index.ts';
 import { AccountAccess } from './access/account-access.ts';
@@ -42,7 +42,7 @@ interface Host {
   readonly gate: RegionGate;
   readonly tally: FillTally;
   readonly slowLog: SlowLog;
-  readonly unserved: UnservedRequests;
+  readonly httpCounter: RequestCounter | undefined;
   /** Opening, closing and recovering take turns here. */
   readonly turns: SerialQueue;
   readonly damage: () => string | undefined;
@@ -195,7 +195,6 @@ export class RegionOpener {
       engine,
       own: region.engine,
       leads: this.#options.leads,
-      unserved: this.#host.unserved,
     });
     const apis = new RegionApis({
       ...shared,
@@ -211,7 +210,7 @@ export class RegionOpener {
       spillFolder: this.#spillFolder,
       wireForms: region.wireForms,
       admits: this.#host.gate.admits,
-      unserved: this.#host.unserved,
+      httpCounter: this.#host.httpCounter,
     });
     apis.watchTtlIndexes();
     const provider = { engine, runStatement: apis.runProviderStatement.bind(apis, engine) };

@@ -279,7 +279,6 @@ class RegionNode implements Region {
     const isStrong = consistency.level === 'Strong';
     return {
       region: this.name,
-      operations: this.#parts.meter.snapshot(),
       usage: this.#parts.usage(),
       peers: this.#peers.replication?.status().peers ?? [],
       progress: state.regions.length > 1 ? rangeProgress(state, this.#host, this.#levels) : [],

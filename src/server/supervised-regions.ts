@@ -5,7 +5,7 @@ import type { ApiName } from '../api/protocol/index.ts';
 import type { Logger } from '../base/index.ts';
 import type { StartOptions } from '../config/index.ts';
 import type { ApiListenOptions, ApiPorts, GlobalRoute } from '../deployment/index.ts';
-import type { UnservedRequests } from '../engine/index.ts';
+import type { RequestCounter } from '../monitor/index.ts';
 import type { DataDirectory } from '../region/index.ts';
 import type { Disk, HttpHandler, HttpListener, Runtime } from '../runtime/index.ts';
 
@@ -39,6 +39,6 @@ export interface SupervisedRegions extends Deployment {
   /** Tells a region to end the connections of an API's global port. False if it is down or paused. */
   endGlobal(region: string, api: ApiName): boolean;
   /** The server's counter of unserved requests for the region on `port`, or else for the first region. */
-  unservedAt(port: number | undefined): UnservedRequests;
+  unservedAt(port: number | undefined): RequestCounter;
   close(): Promise<void>;
 }

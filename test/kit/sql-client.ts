@@ -11,10 +11,10 @@ const QUERY = { 'x-ms-documentdb-isquery': 'true', 'x-ms-documentdb-query-enable
 
 export function sqlClient(
   deployment: EngineDeployment,
-  { region = 0, settings = undefined, warn = undefined, ...more } = {},
+  { region = 0, settings = undefined, warn = undefined, around = (handler) => handler, ...more } = {},
 ) {
   const { engine, runtime = deployment.runtime } = deployment.region(region);
-  const { handler } = createSqlApi({
+  const api = createSqlApi({
     engine,
     forwarder: new RequestForwarder({ runtime, engine, own: engine }),
     runtime,
@@ -27,6 +27,7 @@ export function sqlClient(
       throw error;
     },
   });
+  const handler = around(api.handler);
 
   /** `line` is a method and a path. A string body is sent as it is. */
   async function send(line: string, body: unknown = '', headers: Record<string, string | undefined> = {}) {

@@ -1,15 +1,8 @@
 /** Clients keep their own tally in simulated time, which the SLA report must match. */
 import { expect, test } from 'vitest';
 import { loggerOf } from '../../src/base/index.ts';
-import {
-  aggregate,
-  Files,
-  HOUR_MS,
-  MINUTE_MS,
-  openMonitor,
-  SlowLog,
-  slaReport,
-} from '../../src/monitor/index.ts';
+import { aggregate, Files, HOUR_MS, MINUTE_MS, openMonitor, slaReport } from '../../src/monitor/index.ts';
+import { monitoredRegions } from '../kit/monitored-regions.ts';
 import { RegionDeployment } from '../kit/region-deployment.ts';
 import { SimulatedCluster } from './cluster/simulated-cluster.ts';
 import { SimulatedDisk } from './environment/simulated-disk.ts';
@@ -24,14 +17,7 @@ const expectNear = (reported, seen) =>
 async function open(options = {}) {
   const world = await RegionDeployment.open({ regions: ['A', 'B'], ...options });
   const runtime = world.runtime.forRegion('monitor');
-  const { latencies } = new SlowLog(runtime, {});
-  const deployment = {
-    regions: world.names,
-    directory: world.directory,
-    metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
-    takeUnserved: async (name) =>
-      name === 'A' ? [{ read: 0, write: 0, connection: 0, latencies: latencies.take() }] : [],
-  };
+  const { deployment, create } = monitoredRegions(world);
   const disk = new SimulatedDisk({ random: () => 0.5 }).mount(runtime);
   const logger = loggerOf(() => undefined);
   const monitor = await world.until(
@@ -55,7 +41,7 @@ async function open(options = {}) {
         return world.runtime.elapsedMs - startMs;
       }),
     );
-  return { world, monitor, report, delay, watch, latencies };
+  return { world, monitor, report, delay, watch, create };
 }
 
 test.each([
@@ -98,25 +84,27 @@ test('overdue writes count during a split, and only once after it', async () => 
   expect(stored().count).toBe(20);
 });
 
-test.each([11, 110, 270])('latency is what a listener noted, with %i ms between regions', async (delayMs) => {
+test.each([11, 110, 270])('latency is what a client waited, with %i ms between regions', async (delayMs) => {
   const consistency = { level: 'Strong', stalenessOperations: 1, stalenessSeconds: 1 };
-  const { world, report, latencies } = await open({ consistency, link: { delayMs } });
+  const { world, report, create } = await open({ consistency, link: { delayMs } });
   const seen = [];
   for (let n = 0; n < 10; n++) {
     const startMs = world.runtime.elapsedMs;
-    await world.until(world.write('A', 'x', n));
+    await create(1);
     seen.push(world.runtime.elapsedMs - startMs);
-    latencies.note('write', seen.at(-1), 5);
   }
   expectNear((await report()).account.summary.writeP99Ms, rank(seen, 99));
 });
 
 test("a partition's peak and throttled requests cover the period", async () => {
-  const { world, report } = await open({ settings: { rateLimit: true } });
-  const writes = Array.from({ length: 120 }, (_, n) => world.write('A', `${n}`, 1));
-  const results = await world.until(Promise.allSettled(writes));
-  const throttled = results.filter(({ reason }) => reason?.code === 'TooManyRequests').length;
-  const peak = expect.closeTo(results.reduce((sum, { value }) => sum + (value?.charge ?? 0), 0));
+  const { world, report, create } = await open({ settings: { rateLimit: true } });
+  const responses = await create(120);
+  const throttled = responses.filter(({ status }) => status === 429).length;
+  const served = responses.filter(({ status }) => status === 201);
+  const peak = expect.closeTo(
+    served.reduce((sum, { headers }) => sum + Number(headers['x-ms-request-charge']), 0),
+    0,
+  );
   expect(throttled).toBeGreaterThan(0);
   await world.run(100_000);
   const { account, partitions } = await report();

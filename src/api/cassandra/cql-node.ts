@@ -182,7 +182,6 @@ export class CqlNode implements Node, Clock {
       examined: 0,
       spared: 0,
       arrivedMs: this.context.runtime.monotonicMs(),
-      queuedMs: this.context.slowLog?.latencies.queuedMs() ?? 0,
     };
   }
 }

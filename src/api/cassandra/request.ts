@@ -112,8 +112,6 @@ export interface Request {
   isCancelled?: boolean;
   /** When the request arrived, by the monotonic clock. */
   readonly arrivedMs: number;
-  /** How long it had waited in its socket by then. */
-  readonly queuedMs: number;
   /** Called when the request begins to wait for another region. */
   onForward?: (() => void) | undefined;
   /** The client's `traceparent` and `tracestate`. */

@@ -13,7 +13,7 @@ const TOKENS_MAX = 2000;
 /** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
 const SHAPED_LENGTH_MAX = 256 * 1024;
 
-/** Times a request on a user's table, and logs it if slow. `result` is undefined if it failed. */
+/** Counts the costs of a request on a user's table, and logs it if slow. `result` is undefined if it failed. */
 export function noteIfSlow(
   request: Request,
   plans: readonly Plan[],
@@ -26,10 +26,6 @@ export function noteIfSlow(
   if (table === undefined || source === undefined || table.keyspace.isSystem) return;
   const decidedIn = deciderOf(request, plans);
   if (decidedIn !== undefined) slowLog?.noteDecided('cassandra', table.path, decidedIn, undefined);
-  const kind = source.kind !== 'select' ? 'write' : request.examined <= 1 ? 'read' : 'query';
-  // A statement without a charge, such as one that changes the schema, has touched no row.
-  if (result !== undefined && request.charge > 0)
-    slowLog?.latencies.note(kind, request.queuedMs + durationMs, request.charge);
   if (slowLog === undefined || (slowLog.costs === undefined && !slowLog.wants(durationMs))) return;
   const describe: Parameters<typeof slowLog.report>[1] = () => ({
     api: 'cassandra',
@@ -41,7 +37,7 @@ export function noteIfSlow(
     itemsRead: source.kind === 'select' ? request.examined : null,
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
-    errorCode: error === undefined ? undefined : ERROR_CODES[errorKindOf(error, kind === 'write')],
+    errorCode: error === undefined ? undefined : ERROR_CODES[errorKindOf(error, source.kind !== 'select')],
     decidedIn,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],
   });

@@ -1,4 +1,5 @@
 import { DatabaseError } from '../../errors/index.ts';
+import { type Ending, isOwnLimit } from '../../monitor/index.ts';
 
 /**
  * For each kind of error: TinkerPop's status, `x-ms-status-code`, Azure's exception type and message prefix.
@@ -35,4 +36,10 @@ export function fail(kind: GremlinError['kind'], message: string, position?: num
 export function statusOfError(error: unknown): number {
   if (error instanceof GremlinError) return ERROR_KINDS[error.kind][1];
   return error instanceof DatabaseError ? error.kind.status : 500;
+}
+
+/** How the counter of requests knows an error. */
+export function endingOf(error: unknown): Ending {
+  if (error instanceof GremlinError) return { status: error.kind === 'timeout' ? 408 : 400 };
+  return { status: statusOfError(error), isOwnLimit: isOwnLimit(error) };
 }

@@ -11,6 +11,7 @@ function* stepsOf(value) {
 const monitor = {
   state: { regions: [] },
   history: { last: () => ({}), querySteps: () => stepsOf([]) },
+  requests: {},
   backups: {},
   decided: { list: () => [] },
   alerts: { rules: [] },

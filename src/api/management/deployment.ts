@@ -1,12 +1,12 @@
 import type { Directory, Home, RegionRole, ReplicatedEntries, ShownRole } from '../../account/index.ts';
 import type { HistogramSnapshot } from '../../base/index.ts';
 import type { ClockSkew, Origin } from '../../causality/index.ts';
-import type { OperationCounts, RegionUsage } from '../../engine/index.ts';
+import type { RegionUsage } from '../../engine/index.ts';
 import type {
   Lag,
-  RangeProgress,
   LedgerMode,
   ListenerCounts,
+  RangeProgress,
   RecordedCosts,
   RunningOperation,
   SlowOperation,
@@ -53,8 +53,8 @@ export interface Deployment {
   status(region: string): Promise<RegionStatus | undefined>;
   /** Undefined if the region is down or unresponsive. */
   metrics(region: string): Promise<RegionMetrics | undefined>;
-  /** The region's unserved requests and latencies since the previous call, from each process that answers. */
-  takeUnserved(region: string): Promise<ListenerCounts[]>;
+  /** The region's requests since the previous call, from each process that answers. */
+  takeCounts(region: string): Promise<ListenerCounts[]>;
   /** The slow operations that the region's processes list; nothing from one that does not answer. */
   slowOperations(region: string): Promise<readonly SlowOperation[]>;
   /** The requests under way in the region's processes that answer. */
@@ -203,7 +203,6 @@ export interface PartitionStatus {
 /** A region's metrics since it was opened, as plain data. */
 export interface RegionMetrics {
   readonly region: string;
-  readonly operations: readonly OperationCounts[];
   readonly usage: RegionUsage;
   readonly peers: readonly PeerMetrics[];
   readonly progress?: readonly RangeProgress[] | undefined;

@@ -3,14 +3,21 @@ import { aggregate, type Monitor, pointTimes } from '../../monitor/index.ts';
 
 const FILTERS = { region: 'Region', database: 'DatabaseName', container: 'CollectionName' };
 
-/** Each point and the summary have `requests`, `requestUnits`, and a count for each status from 400 on. */
+/**
+ * Each point and the summary have `requests`, `requestUnits`, and a count for each status from 400 on. A
+ * point's `seconds` are those that it covers: none before the first sample, and fewer in the running interval.
+ */
 export function loadReport({ history }: Monitor, query: URLSearchParams, lengthMs: number, stepMs: number) {
   const span = { ...history.last(lengthMs), stepMs };
   const dimensions = Object.fromEntries(
     Object.entries(FILTERS).map(([name, dimension]) => [dimension, [query.get(name) || '*']]),
   );
   const summary: Record<string, number> = {};
-  const points = pointTimes(span).map((time): typeof summary & { time: number } => ({ time }));
+  const firstMs = history.firstMs('TotalRequests', span.fromMs);
+  const points = pointTimes(span).map((time): typeof summary & { time: number } => {
+    const coveredMs = Math.min(time + stepMs, span.toMs) - Math.max(time, firstMs);
+    return { time, seconds: Math.max(0, coveredMs) / 1000 };
+  });
   const add = (metric: 'TotalRequests' | 'TotalRequestUnits', namesOf: (status: string) => string[]) => {
     for (const series of history.query(metric, { ...span, dimensions, splitBy: ['StatusCode'] })) {
       for (const name of namesOf(series.labels[0] ?? '')) {

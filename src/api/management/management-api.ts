@@ -39,6 +39,7 @@ import { demandOtherCopy } from './only-copy.ts';
 import { awaitPropagation } from './propagation.ts';
 import { differences } from './quiescence.ts';
 import { containerNamed, mergeRanges, moveRange, splitRange } from './range-routes.ts';
+import { readRegions } from './readings.ts';
 import {
   changeRegion,
   failoverRows,
@@ -47,7 +48,6 @@ import {
   shardRows,
   statuses,
 } from './region-routes.ts';
-import { readRegions } from './readings.ts';
 import { replicationRow } from './replication-row.ts';
 import { resetReport, showReport, switchReport } from './report-routes.ts';
 import { backupsBody, orderRestore } from './restore-routes.ts';

@@ -5,24 +5,8 @@ import { metricFamilies, metricsText as textOf } from './metrics-text.ts';
 
 const metricsText = (...args) => finish(textOf(finish(metricFamilies(...args))));
 
-const latencyMs = { bounds: [1, 10], counts: [3, 0, 1], sum: 40 };
-
 const A: RegionMetrics = {
   region: 'A "1"',
-  operations: [
-    {
-      operation: 'read',
-      outcomes: { ok: 3, refused: 0, throttled: 0, timedOut: 1, failed: 0 },
-      charge: 3.5,
-      latencyMs,
-    },
-    {
-      operation: 'query',
-      outcomes: { ok: 1, refused: 2, throttled: 9, timedOut: 0, failed: 1 },
-      charge: 2,
-      latencyMs,
-    },
-  ],
   peers: [
     {
       region: 'B',
@@ -45,16 +29,14 @@ const A: RegionMetrics = {
   process: { id: 1, residentBytes: 3, heapBytes: 4 },
 };
 
-const lines = metricsText(['A "1"', 'B'], [A], { lags: [{ region: A.region, peer: 'B', operations: 2, ms: 30 }] }).split('\n');
+const lines = metricsText(['A "1"', 'B'], [A], {
+  lags: [{ region: A.region, peer: 'B', operations: 2, ms: 30 }],
+}).split('\n');
 
 describe('the page', () => {
   test.each([
     'orrery_region_up{region="A \\"1\\""} 1',
     'orrery_region_up{region="B"} 0',
-    'orrery_requests_total{region="A \\"1\\"",operation="read",outcome="timedOut"} 1',
-    'orrery_availability{region="A \\"1\\"",kind="read"} 0.75',
-    'orrery_availability{region="A \\"1\\"",kind="write"} 1',
-    'orrery_request_units_total{region="A \\"1\\"",operation="read"} 3.5',
     'orrery_replication_lag_operations{region="A \\"1\\"",peer="B"} 2',
     'orrery_replication_lag_seconds{region="A \\"1\\"",peer="B"} 0.03',
     'orrery_quorum_epoch_total{region="A \\"1\\""} 4',
@@ -68,13 +50,15 @@ describe('the page', () => {
   });
 
   test('has cumulative histogram buckets, as Prometheus expects', () => {
-    const buckets = lines.filter((line) => /^orrery_request_duration_seconds.*"read"/.test(line));
+    const buckets = lines.filter((line) => line.startsWith('orrery_visibility_seconds'));
     expect(buckets.map((line) => line.replace(/.*?(le="[^"]*")?\} /, '$1 '))).toEqual([
-      'le="0.001" 3',
+      'le="0" 1',
       'le="0.01" 3',
-      'le="+Inf" 4',
-      ' 0.04',
-      ' 4',
+      'le="0.05" 3',
+      'le="0.1" 4',
+      'le="+Inf" 5',
+      ' 0.5',
+      ' 5',
     ]);
   });
 

@@ -1,7 +1,7 @@
 /** The regions' metrics as families of samples, and in Prometheus's text format. */
 
 import { finishInTurns, type HistogramSnapshot, type Steps } from '../../base/index.ts';
-import { DISCARD_CAUSES, isReadOperation } from '../../engine/index.ts';
+import { DISCARD_CAUSES } from '../../engine/index.ts';
 import {
   aggregate,
   type Labels,
@@ -75,8 +75,8 @@ export function* metricFamilies(
   for (const region of regions) {
     page.sample({ region }, found.some((metrics) => metrics.region === region) ? 1 : 0);
   }
-  addRequests(page, found, monitor);
-  for (const add of [addOperations, addReplication, addVisibility, addLevels, addLogs]) {
+  if (monitor !== undefined) addRequests(page, regions, monitor);
+  for (const add of [addReplication, addVisibility, addLevels, addLogs]) {
     yield;
     add(page, found);
   }
@@ -140,50 +140,25 @@ function* addSlas(page: Page, { history, alerts }: Monitor): Steps<void> {
   for (const { name, state } of alerts.rules) page.sample({ rule: name }, state === 'firing' ? 1 : 0);
 }
 
-function addRequests(page: Page, found: readonly RegionMetrics[], monitor: Monitor | undefined): void {
-  page.family('orrery_requests_total', 'counter', 'Operations on items by how they ended.');
-  page.each(found, ({ region, operations }) => {
-    for (const { operation, outcomes } of operations) {
-      for (const [outcome, count] of Object.entries(outcomes)) {
-        page.sample({ region, operation, outcome }, count);
-      }
-    }
-  });
-  if (monitor === undefined) return;
-  for (const { name: region } of monitor.state.regions) {
-    const { read, write, connection } = monitor.unservedIn(region);
-    const counts = { unservedRead: read, unservedWrite: write, unservedConnection: connection };
-    for (const [operation, count] of Object.entries(counts))
-      page.sample({ region, operation, outcome: 'failed' }, count);
-  }
-}
-
-function addOperations(page: Page, found: readonly RegionMetrics[]): void {
-  page.family('orrery_availability', 'gauge', 'Share of operations that neither timed out nor failed.');
-  page.each(found, ({ region, operations }) => {
-    for (const kind of ['read', 'write']) {
-      const ofKind = operations.filter(({ operation }) => isReadOperation(operation) === (kind === 'read'));
-      page.sample({ region, kind }, availability(ofKind));
-    }
-  });
-  page.family('orrery_request_units_total', 'counter', 'Request units of operations that succeeded.');
-  page.each(found, ({ region, operations }) => {
-    for (const { operation, charge } of operations) page.sample({ region, operation }, charge);
-  });
-  page.family('orrery_request_duration_seconds', 'histogram', 'Time from taking an operation to its end.');
-  page.each(found, ({ region, operations }) => {
-    for (const { operation, latencyMs } of operations) page.histogram({ region, operation }, latencyMs);
-  });
-}
-
-/** The availability since the region started, from 0 to 1; 1 if there were no requests. */
-function availability(operations: RegionMetrics['operations']): number {
-  let [good, bad] = [0, 0];
-  for (const { outcomes } of operations) {
-    good += outcomes.ok + outcomes.refused;
-    bad += outcomes.timedOut + outcomes.failed;
-  }
-  return bad === 0 ? 1 : good / (good + bad);
+function addRequests(page: Page, regions: readonly string[], { requests }: Monitor): void {
+  const totals = regions.flatMap((region) => requests.operationsIn(region));
+  page.family('orrery_requests_total', 'counter', "Clients' requests on items by how they ended.");
+  for (const { region, operation, outcomes } of totals)
+    for (const [outcome, count] of Object.entries(outcomes))
+      page.sample({ region, operation, outcome }, count);
+  page.family('orrery_availability', 'gauge', 'Share of requests that neither timed out nor failed.');
+  for (const region of regions)
+    for (const kind of ['read', 'write'] as const)
+      page.sample({ region, kind }, requests.availability(region, kind));
+  page.family('orrery_request_units_total', 'counter', 'Request units that clients were charged.');
+  for (const { region, operation, charge } of totals) page.sample({ region, operation }, charge);
+  page.family(
+    'orrery_request_duration_seconds',
+    'histogram',
+    'Time from the arrival of a request to its reply.',
+  );
+  for (const { region, operation, durationMs } of totals)
+    if (durationMs !== undefined) page.histogram({ region, operation }, durationMs);
 }
 
 function addLags(page: Page, lags: readonly PairLag[]): void {

@@ -9,7 +9,9 @@ export interface MetricsSource {
 }
 
 /** The metrics of the regions that answer now, and the lag between all that serve. */
-export async function readRegions(source: MetricsSource): Promise<{ found: RegionMetrics[]; lags: PairLag[] }> {
+export async function readRegions(
+  source: MetricsSource,
+): Promise<{ found: RegionMetrics[]; lags: PairLag[] }> {
   const { runtime, deployment, monitor } = source;
   const answers = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
   const found = answers.filter((one) => one !== undefined);

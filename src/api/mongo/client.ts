@@ -24,5 +24,17 @@ export interface Client {
   challenge?: ScramChallenge | undefined;
   skipsEmptyExchange?: boolean;
   isClosed?: boolean;
-  lastRequest?: { readonly name: string; readonly charge: number; readonly durationMs: number };
+  lastRequest?: RequestStatistics;
+}
+
+/** What the node that has run a command tells the node that has the connection. */
+export interface RequestStatistics {
+  readonly name: string;
+  readonly charge: number;
+  readonly durationMs: number;
+  /** That of the command, of its first failed statement, or of its write concern. */
+  readonly error?: { readonly code: number; readonly message: string } | undefined;
+  readonly isByKey?: boolean | undefined;
+  /** The command has waited for new documents on purpose. */
+  readonly isAwaiting?: boolean | undefined;
 }

@@ -198,8 +198,6 @@ export class Operation extends Fields {
   readonly startedMs: number;
   /** `startedMs` on the monotonic clock. */
   readonly arrivedMs: number;
-  /** How long the command had waited in its socket by then. */
-  readonly queuedMs: number;
   /** Request units so far. */
   charge = 0;
   readonly work = new ReadWork();
@@ -257,7 +255,6 @@ export class Operation extends Fields {
     this.database = this.string('$db') ?? this.missing('$db');
     this.startedMs = services.runtime.nowMs();
     this.arrivedMs = services.runtime.monotonicMs();
-    this.queuedMs = services.slowLog?.latencies.queuedMs() ?? 0;
     this.restartTimeout(this.arrivedMs);
   }
 

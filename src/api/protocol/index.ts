@@ -89,7 +89,7 @@ export {
   snapshotNamed,
 } from './snapshot-shards.ts';
 export { TABLE_LAYOUT } from './table-layout.ts';
-export { tableRequestKind } from './table-request-kind.ts';
+export { unservedTable } from './table-request-kind.ts';
 export { TEMPORARY_COLLECTION } from './temporary-collection.ts';
 export {
   CREATED,

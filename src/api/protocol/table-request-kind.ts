@@ -1,9 +1,17 @@
+import { unescape as decoded } from 'node:querystring';
+import { type EndedRequest, unservedRequest } from '../../monitor/index.ts';
 import type { HttpRequest } from '../../runtime/index.ts';
+import { TABLE_LAYOUT } from './table-layout.ts';
 
 const METADATA_TARGET = /^\/(\?|$)|^(\/[^/?(]+)?\/Tables([(/?]|$)|[?&]comp=/i;
 
-/** Whether a Table request reads or writes entities; undefined for metadata. The API need not be loaded. */
-export function tableRequestKind({ method, target }: HttpRequest): 'read' | 'write' | undefined {
+/** Describes a request on entities that no API has read; undefined for metadata. */
+export function unservedTable({ method, target }: HttpRequest): EndedRequest | undefined {
   if (method === 'OPTIONS' || METADATA_TARGET.test(target)) return undefined;
-  return method === 'GET' || method === 'HEAD' ? 'read' : 'write';
+  const table = decoded(target.split(/[(?]/, 1)[0]?.split('/').at(-1) ?? '');
+  return unservedRequest(
+    method === 'GET' || method === 'HEAD' ? 'read' : 'write',
+    TABLE_LAYOUT.database,
+    table,
+  );
 }

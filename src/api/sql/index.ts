@@ -19,6 +19,6 @@ export {
   createRegionDownRefusal,
   type Refusal,
 } from './http/refusal.ts';
-export { isReadOnly, sqlRequestKind } from './http/request-kind.ts';
+export { isReadOnly, unservedSql } from './http/request-kind.ts';
 export { isReboundPage, refuseReboundPage } from './http/web-pages.ts';
 export { createSqlApi, type SqlApi } from './sql-api.ts';

@@ -34,7 +34,7 @@ import { redirecting } from './http/refusal.ts';
 import { withReplicaHeaders } from './http/replica-headers.ts';
 import { faultTargetOf } from './http/request-subject.ts';
 import { routeOf } from './http/route.ts';
-import { noteIfSlow } from './http/slow-report.ts';
+import { described, noteIfSlow } from './http/slow-report.ts';
 import { checkSpecialHeaders } from './http/special-headers.ts';
 import { refuseReboundPage } from './http/web-pages.ts';
 import { handleStatement } from './statements/statement-handler.ts';
@@ -93,7 +93,6 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
     let begun: Exchange | undefined;
     try {
       const startedMs = runtime.monotonicMs();
-      const queuedMs = service.slowLog?.latencies.queuedMs();
       if (isKeyPublic) refuseReboundPage(request);
       const token = access && screen(request, access);
       const route = routeOf(request.target);
@@ -106,7 +105,6 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         route,
         activityId,
         startedMs,
-        queuedMs,
         isReadOnly: grant !== 'all',
         tokenKey: route.type === 'permissions' ? authentication.signerOf(request, route) : undefined,
       };
@@ -121,12 +119,15 @@ export function createSqlApi(options: SqlApiOptions): SqlApi {
         (response) => conclude(exchange, response),
         (error: unknown) => {
           if (error instanceof DatabaseError) exchange.decidedIn = headOfFailure(error)?.decidedIn;
+          exchange.failure = error;
           return conclude(exchange, fail(request, activityId, error));
         },
       );
     } catch (error) {
       const response = fail(request, activityId, error);
-      return begun === undefined ? response : conclude(begun, response);
+      if (begun === undefined) return response;
+      begun.failure = error;
+      return conclude(begun, response);
     }
   };
   return {
@@ -163,8 +164,9 @@ function stagesOf({ faults }: SqlApiOptions) {
     noteIfSlow(exchange, response);
     if (response.status < 400) noteStrictRefusal(exchange);
     const { request, isReplyLost } = exchange;
-    if (isReplyLost) return droppedResponse(request);
-    return clientOf(request).requiresReplicaHeaders ? withReplicaHeaders(exchange, response) : response;
+    if (isReplyLost) return described(exchange, droppedResponse(request));
+    const { requiresReplicaHeaders } = clientOf(request);
+    return described(exchange, requiresReplicaHeaders ? withReplicaHeaders(exchange, response) : response);
   };
   return { serve, conclude };
 }

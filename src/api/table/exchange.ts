@@ -19,8 +19,6 @@ export interface Exchange {
 export interface Meter {
   /** A reading of the monotonic clock. */
   readonly arrivedMs: number;
-  /** How long the request had waited in its socket by then. */
-  readonly queuedMs?: number | undefined;
   /** Request units. */
   charge: number;
   /** The table of a transaction. */

@@ -1,5 +1,11 @@
 /** Reports a slow request on entities. */
-import { keepsMost, type OperationReport, scanByReads } from '../../monitor/index.ts';
+import {
+  type EndedRequest,
+  type Ending,
+  keepsMost,
+  type OperationReport,
+  scanByReads,
+} from '../../monitor/index.ts';
 import { type ApiContext, outcomeOfStatus, policyAdditions, TABLE_LAYOUT } from '../protocol/index.ts';
 import type { Meter } from './exchange.ts';
 import { conditionShape } from './filter.ts';
@@ -19,13 +25,33 @@ const ENTITY_OPERATIONS: Readonly<Record<string, string>> = {
   DELETE: 'delete',
 };
 
-/** Counts the request's latency, lists it if it is slow, and traces it. */
+const ON_ENTITIES = ['entity', 'entities', 'batch'];
+
+function operationOf({ method, resource }: Pick<Reported, 'method' | 'resource'>): string {
+  if (resource === 'entity') return ENTITY_OPERATIONS[method] ?? 'unsupported';
+  return resource === 'batch' ? 'batch' : method === 'GET' ? 'query' : 'insert';
+}
+
+/** Describes the request for the counter; undefined for metadata. */
+export function endedRequest(request: Reported, meter: Meter, ending: Ending): EndedRequest | undefined {
+  const { method, resource, table } = request;
+  if (!ON_ENTITIES.includes(resource)) return undefined;
+  return {
+    database: TABLE_LAYOUT.database,
+    container: meter.table ?? table,
+    operation: operationOf(request),
+    kind: method !== 'GET' ? 'write' : resource === 'entity' ? 'read' : 'query',
+    status: ending.status,
+    isOwnLimit: ending.isOwnLimit,
+    charge: meter.charge,
+  };
+}
+
+/** Counts the request's costs, lists it if it is slow, and traces it. */
 export function noteIfSlow(context: ApiContext, request: Reported, meter: Meter, failed: boolean): void {
   const { slowLog, runtime } = context;
   const durationMs = runtime.monotonicMs() - meter.arrivedMs;
-  if (slowLog === undefined || !['entity', 'entities', 'batch'].includes(request.resource)) return;
-  const kind = request.method !== 'GET' ? 'write' : request.resource === 'entity' ? 'read' : 'query';
-  if (!failed) slowLog.latencies.note(kind, (meter.queuedMs ?? 0) + durationMs, meter.charge);
+  if (slowLog === undefined || !ON_ENTITIES.includes(request.resource)) return;
   const describe = (isSlow: boolean) => ({ ...reportOf(context, request, meter, isSlow), failed });
   if (slowLog.costs !== undefined) {
     const key =
@@ -50,9 +76,6 @@ function reportOf(
   isSlow: boolean,
 ): Omit<OperationReport, 'failed'> {
   const { charge, condition, examined = null, returned = 0 } = meter;
-  const onEntities = method === 'GET' ? 'query' : 'insert';
-  const operation =
-    resource === 'entity' ? ENTITY_OPERATIONS[method] : resource === 'batch' ? 'batch' : onEntities;
   const key = resource === 'entity' ? '(PartitionKey=?,RowKey=?)' : '';
   const filter = condition && conditionShape(condition);
   const suggestedIndexes =
@@ -66,7 +89,7 @@ function reportOf(
     api: 'table',
     database: TABLE_LAYOUT.database,
     container: meter.table ?? table,
-    operation: operation ?? method,
+    operation: operationOf({ method, resource }),
     shape: filter || `${method} ${resource === 'batch' ? '$batch' : table + key}`,
     charge,
     itemsRead: examined,

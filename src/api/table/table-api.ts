@@ -1,3 +1,4 @@
+import { type DescribedResponse, isOwnLimit } from '../../monitor/index.ts';
 import type { HttpRequest, HttpResponse } from '../../runtime/index.ts';
 import { droppedResponse } from '../../runtime/index.ts';
 import { type ApiContext, type HttpApi, withCors } from '../protocol/index.ts';
@@ -10,7 +11,7 @@ import { ODataWriter } from './odata-writer.ts';
 import { readEntities } from './reads.ts';
 import { header, readRequest } from './request.ts';
 import { faultTargetOf } from './request-subject.ts';
-import { noteIfSlow } from './slow-report.ts';
+import { endedRequest, noteIfSlow } from './slow-report.ts';
 import { runStatement } from './statement.ts';
 import { createTable, deleteTable, listTables, readTable } from './tables.ts';
 
@@ -28,12 +29,12 @@ export function createTableApi(context: ApiContext): HttpApi {
   };
 }
 
-async function handle(context: ApiContext, http: HttpRequest): Promise<HttpResponse> {
+async function handle(context: ApiContext, http: HttpRequest): Promise<DescribedResponse> {
   const requestId = context.runtime.uuid();
-  const queuedMs = context.slowLog?.latencies.queuedMs();
-  const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), queuedMs, charge: 0 };
+  const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), charge: 0 };
   let exchange: Exchange | undefined;
   let response: HttpResponse;
+  let failure: unknown;
   let isReplyLost = false;
   try {
     const request = readRequest(http);
@@ -59,14 +60,18 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<HttpRespo
     if (!isExpected(error)) context.onFault(error);
     response = errorResponse(error, requestId);
     meter.failedStatus = response.status;
+    failure = error;
   }
   if (exchange !== undefined) noteIfSlow(context, exchange.request, meter, response.status >= 400);
-  if (isReplyLost) return droppedResponse(http);
+  const status = isReplyLost ? 503 : (meter.failedStatus ?? response.status);
+  const ended =
+    exchange && endedRequest(exchange.request, meter, { status, isOwnLimit: isOwnLimit(failure) });
+  if (isReplyLost) return { ...droppedResponse(http), ended };
   const headers = [...response.headers, 'x-ms-request-id', requestId, 'x-ms-version', SERVICE_VERSION];
   headers.push('x-ms-request-charge', String(Math.round(meter.charge * 100) / 100));
   const clientId = header(http, 'x-ms-client-request-id') ?? '';
   if (PRINTABLE_ID.test(clientId)) headers.push('x-ms-client-request-id', clientId);
-  return { status: response.status, headers, body: response.body };
+  return { status: response.status, headers, body: response.body, ended };
 }
 
 function dispatch(exchange: Exchange): HttpResponse | Promise<HttpResponse> {

@@ -1,6 +1,7 @@
 /** Tells whether JSON text spells a number as `JSON.stringify` does, mostly without making a string. */
-import { POWERS, productError } from './number-reader.ts';
+
 import { endOfScalar } from '../json-text.ts';
+import { POWERS, productError } from './number-reader.ts';
 
 const MINUS = 0x2d;
 const POINT = 0x2e;

@@ -21,8 +21,8 @@ import {
   openTelemetry,
   regionHostOf,
 } from '../../deployment/index.ts';
-import type { UnservedKind } from '../../engine/index.ts';
 import { createMemoryLog } from '../../log/index.ts';
+import type { EndedRequest } from '../../monitor/index.ts';
 import {
   createServerRuntime,
   DataDirectoryError,
@@ -214,7 +214,7 @@ class ChildNode {
     if (briefing.isAdmitted && region?.isServing === false) region.admit();
   }
 
-  async #listen({ router, unserved }: AccountNode, { port, apis }: ListenOrder): Promise<Listening> {
+  async #listen({ router, slowLog }: AccountNode, { port, apis }: ListenOrder): Promise<Listening> {
     if (apis.tls.files !== undefined)
       watchServerCertificate(apis.tls, { runtime: this.#runtime, disk: this.#disk });
     const machine = { runtime: this.#runtime, logger: this.#logger };
@@ -228,7 +228,7 @@ class ChildNode {
       handler: (request) => router.handle(unproxied(request)),
       refuse: createHttpRefusal(this.#runtime),
     });
-    const onUnserved = (kind: UnservedKind | undefined) => unserved.count(kind);
+    const onUnserved = (request: EndedRequest | undefined) => slowLog.requests.count(request);
     const regional = await listenApis(apis, router.apis, { onUnserved });
     const global = await listenApis(behindGlobalPorts(apis), router.apis, { onUnserved });
     this.#global = global;

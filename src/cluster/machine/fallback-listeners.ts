@@ -1,7 +1,7 @@
 import { type Directory, findRegion, isGone, regionGone } from '../../account/index.ts';
-import { createRefusal, createRegionDownRefusal, sqlRequestKind } from '../../api/sql/index.ts';
+import { createRefusal, createRegionDownRefusal, unservedSql } from '../../api/sql/index.ts';
 import { type ApiListeners, type ApiListenOptions, listenApis } from '../../deployment/index.ts';
-import { UnservedRequests } from '../../engine/index.ts';
+import { RequestCounter } from '../../monitor/index.ts';
 import type { HttpHandler, HttpListener, Runtime } from '../../runtime/index.ts';
 
 export interface FallbackListenersOptions {
@@ -22,15 +22,15 @@ export class FallbackListeners {
   /** Both by the region's SQL port, which another region can take over. */
   readonly #sql = new Map<number, HttpListener>();
   readonly #apis = new Map<number, ApiListeners>();
-  readonly #unserved = new Map<string, UnservedRequests>();
+  readonly #unserved = new Map<string, RequestCounter>();
   #isClosed = false;
 
   constructor(options: FallbackListenersOptions) {
     this.#options = options;
   }
 
-  unservedOf(region: string): UnservedRequests {
-    const unserved = this.#unserved.get(region) ?? new UnservedRequests();
+  unservedOf(region: string): RequestCounter {
+    const unserved = this.#unserved.get(region) ?? new RequestCounter(this.#options.runtime);
     this.#unserved.set(region, unserved);
     return unserved;
   }
@@ -44,7 +44,7 @@ export class FallbackListeners {
       const unserved = this.unservedOf(region);
       this.#apis.set(
         port,
-        await listenApis(apis, () => undefined, { onUnserved: (kind) => unserved.count(kind) }),
+        await listenApis(apis, () => undefined, { onUnserved: (request) => unserved.count(request) }),
       );
     }
     if (this.#isClosed) await this.release(port);
@@ -78,7 +78,7 @@ export class FallbackListeners {
     return (request) => {
       // The region may be taken offline, or out of the account, while it is down, and return on another port.
       if (isGone(directory.state, region) || portOf(region) !== port) return gone(request);
-      this.unservedOf(region).count(sqlRequestKind(request));
+      this.unservedOf(region).count(unservedSql(request));
       return down(request);
     };
   }

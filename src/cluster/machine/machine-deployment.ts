@@ -17,9 +17,8 @@ import {
   SERVER_TIMEOUT_MS,
   waitAtMost,
 } from '../../deployment/index.ts';
-import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import type { ListenerCounts } from '../../monitor/index.ts';
+import type { ListenerCounts, RequestCounter } from '../../monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -147,13 +146,13 @@ export class MachineDeployment extends ClusterDeployment implements SupervisedRe
     return true;
   }
 
-  unservedAt(port: number | undefined): UnservedRequests {
+  unservedAt(port: number | undefined): RequestCounter {
     const region = this.places().find((place) => place.port === port)?.name;
     return this.#ports.fallbacks.unservedOf(region ?? this.regions[0] ?? '');
   }
 
-  override async takeUnserved(region: string): Promise<ListenerCounts[]> {
-    const ofNodes = await super.takeUnserved(region);
+  override async takeCounts(region: string): Promise<ListenerCounts[]> {
+    const ofNodes = await super.takeCounts(region);
     return [this.#ports.fallbacks.unservedOf(region).take(), ...ofNodes];
   }
 

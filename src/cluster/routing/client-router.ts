@@ -8,8 +8,8 @@
  * retry. A write that may have been applied when its leader was lost gets a timeout, and is not sent again.
  */
 import { regionGone } from '../../account/index.ts';
-import { type ApiName, odataError, tableRequestKind } from '../../api/protocol/index.ts';
-import { createRefusal, createRegionDownRefusal, isReadOnly, sqlRequestKind } from '../../api/sql/index.ts';
+import { type ApiName, odataError, unservedTable } from '../../api/protocol/index.ts';
+import { createRefusal, createRegionDownRefusal, isReadOnly, unservedSql } from '../../api/sql/index.ts';
 import {
   type ApiPorts,
   type ApiTarget,
@@ -17,8 +17,8 @@ import {
   type MovePolicy,
   staysOpen,
 } from '../../deployment/index.ts';
-import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { REFUSED_CONNECTION, type RequestCounter } from '../../monitor/index.ts';
 import { type LocalRegion, type RegionApis, UNAVAILABLE } from '../../region/index.ts';
 import {
   type Channel,
@@ -53,7 +53,7 @@ export interface ClientRouterOptions {
   readonly apiPorts: ApiPorts;
   /** The ports that the APIs announce for the region: see `Member.apiPorts`. */
   readonly announcedPorts: ApiPorts;
-  readonly unserved: UnservedRequests;
+  readonly counter: RequestCounter;
   readonly detour: Detour;
   readonly calls: PendingCalls;
   readonly shard: () => Shard | undefined;
@@ -91,6 +91,9 @@ const GLOBAL_PORT = 0;
 const INTERRUPTED = 'The serving node changed; whether a write took effect is unknown.';
 
 export class ClientRouter {
+  /** The SQL API. */
+  readonly handle: HttpHandler;
+  readonly #handleTable: HttpHandler;
   readonly #options: ClientRouterOptions;
   readonly #unavailable: Record<HttpApiName, HttpHandler>;
   readonly #timedOut: Record<HttpApiName, HttpHandler>;
@@ -104,6 +107,8 @@ export class ClientRouter {
   constructor(options: ClientRouterOptions) {
     const { runtime, region, isGone, hasOtherRegions, clusterVersion } = options;
     this.#options = options;
+    this.handle = options.counter.counting((request) => this.#route('sql', request), unservedSql);
+    this.#handleTable = options.counter.counting((request) => this.#route('table', request), unservedTable);
     const isAllowed = () => clusterVersion() >= MOVES_VERSION;
     const policy = { runtime, isAllowed, timeoutMs: VACANCY_MS + SWITCHOVER_MS };
     this.#moves = { regional: policy, writer: { ...policy } };
@@ -119,9 +124,6 @@ export class ClientRouter {
       table: () => odataError(500, 'OperationTimedOut', INTERRUPTED),
     };
   }
-
-  /** The SQL API. */
-  readonly handle: HttpHandler = (request) => this.#route('sql', request);
 
   /**
    * The target for the other APIs. After a takeover it is a new object, which closes the old connections.
@@ -144,7 +146,7 @@ export class ClientRouter {
   };
 
   #createTarget(): Target {
-    const { runtime, unserved } = this.#options;
+    const { runtime, counter } = this.#options;
     const accept: ApiTarget['accept'] = (api, client) => {
       const { to } = target;
       if (typeof to === 'string') return this.#tunnel(to, api, client);
@@ -153,13 +155,13 @@ export class ClientRouter {
       const accepting = waitUntil(runtime, isDecided, { pollMs: RETRY_MS, timeoutMs: VACANCY_MS }).then(
         () => {
           if (target.to !== undefined) return (waiting: Connection) => accept(api, waiting);
-          unserved.count('connection');
+          counter.count(REFUSED_CONNECTION);
           return undefined;
         },
       );
       return waitingConnection(client, accepting);
     };
-    const handle: ApiTarget['handle'] = (_api, request) => this.#route('table', request);
+    const handle: ApiTarget['handle'] = (_api, request) => this.#handleTable(request);
     const target: Target = {
       to: undefined,
       apis: { accept, handle, keeps: this.#keeps, moves: this.#moves.regional },
@@ -174,7 +176,7 @@ export class ClientRouter {
     if (address === undefined) return this.apis();
     if (this.#writer?.address !== address) {
       const accept: ApiTarget['accept'] = (api, client) => this.#tunnel(address, api, client);
-      const handle: ApiTarget['handle'] = (_api, request) => this.#route('table', request);
+      const handle: ApiTarget['handle'] = (_api, request) => this.#handleTable(request);
       this.#writer = {
         address,
         apis: { accept, handle, keeps: this.#keepsWriter, moves: this.#moves.writer },
@@ -214,7 +216,7 @@ export class ClientRouter {
       const port = client.port === GLOBAL_PORT ? GLOBAL_PORT : (announcedPorts[api] ?? client.port);
       const handler = shard()?.term?.local.apis?.accept(api, { ...client, port });
       if (handler === undefined) {
-        this.#options.unserved.count('connection');
+        this.#options.counter.count(REFUSED_CONNECTION);
         return undefined;
       }
       return {
@@ -263,7 +265,6 @@ export class ClientRouter {
     if (response === undefined || response.status === 503)
       response = (await this.#relayToSpare(api, request)) ?? response;
     if (response !== undefined) return response;
-    this.#countUnserved(api, request);
     return this.#unavailable[api](request);
   }
 
@@ -284,7 +285,6 @@ export class ClientRouter {
         const isUnknown = error instanceof NoResponseError && !isRead(api, request);
         const isRefused = error instanceof ClusterError || error instanceof UnsendableError;
         if (!isUnknown && !isRefused) return undefined;
-        this.#countUnserved(api, request);
         return (isUnknown ? this.#timedOut : this.#unavailable)[api](request);
       },
     );
@@ -310,15 +310,8 @@ export class ClientRouter {
 
   #connectTunnel(address: string): Promise<Channel> {
     const connecting = this.#options.network.connect(`${address}/${TUNNEL_SERVICE}`);
-    connecting.catch(() => this.#options.unserved.count('connection'));
+    connecting.catch(() => this.#options.counter.count(REFUSED_CONNECTION));
     return connecting;
-  }
-
-  /** A region that is gone redirects its SQL clients, which is no failure. */
-  #countUnserved(api: HttpApiName, request: HttpRequest): void {
-    const { unserved, isGone } = this.#options;
-    if (api === 'table') unserved.count(tableRequestKind(request));
-    else if (!isGone()) unserved.count(sqlRequestKind(request));
   }
 
   #serve(api: HttpApiName, request: HttpRequest, shard: Shard, local: LocalRegion): Attempt {

@@ -15,8 +15,8 @@ import {
   listenApis,
   listenSql,
 } from '../../deployment/index.ts';
-import type { UnservedKind } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { EndedRequest } from '../../monitor/index.ts';
 import { RELEASE_MS } from '../../region/index.ts';
 import { type HttpHandler, type HttpResponse, type Runtime, sleep, unproxied } from '../../runtime/index.ts';
 import { createScriptPool } from '../../script/index.ts';
@@ -101,7 +101,7 @@ export async function listenForClients(
   };
   const listen = async (ports: readonly ApiPort[], target: 'apis' | 'globalApis') => {
     try {
-      const onUnserved = (kind: UnservedKind | undefined) => node()?.unserved.count(kind);
+      const onUnserved = (request: EndedRequest | undefined) => node()?.slowLog.requests.count(request);
       const amend = (response: HttpResponse) => {
         // The global name is leaving this node, and a Table client has to follow it.
         if (drain.hasBegun || node()?.isAway) return asLast(response);

@@ -7,7 +7,7 @@ import type {
   StorageStatus,
 } from '../../api/management/index.ts';
 import { addCounts, type HistogramSnapshot } from '../../base/index.ts';
-import type { ContainerConsumption, OperationCounts, RegionUsage } from '../../engine/index.ts';
+import type { ContainerConsumption, RegionUsage } from '../../engine/index.ts';
 
 /** Undefined unless every shard answers, because a partial status would not describe the region. */
 export function combineStatus(shards: readonly (RegionStatus | undefined)[]): RegionStatus | undefined {
@@ -34,7 +34,6 @@ function addStatus(a: RegionStatus, b: RegionStatus): RegionStatus {
 export function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
   return {
     ...a,
-    operations: byKey([...a.operations, ...b.operations], (one) => one.operation, addOperations),
     peers: byKey([...a.peers, ...b.peers], (one) => one.region, addPeers),
     progress: a.progress && b.progress && [...a.progress, ...b.progress],
     exposure: [...(a.exposure ?? []), ...(b.exposure ?? [])],
@@ -50,19 +49,10 @@ export function addMetrics(a: RegionMetrics, b: RegionMetrics): RegionMetrics {
   };
 }
 
-function addOperations(a: OperationCounts, b: OperationCounts): OperationCounts {
-  return {
-    ...addFields(a, b),
-    outcomes: addFields(a.outcomes, b.outcomes),
-    latencyMs: addHistograms(a.latencyMs, b.latencyMs),
-  };
-}
-
 function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
   return {
     startedMs: Math.max(a.startedMs, b.startedMs),
     containers: byKey([...a.containers, ...b.containers], ({ rid }) => rid, addConsumption),
-    rateLimited: a.rateLimited + b.rateLimited,
     probes: byKey([...a.probes, ...b.probes], ({ target }) => target, addFields),
   };
 }
@@ -71,11 +61,6 @@ function addUsage(a: RegionUsage, b: RegionUsage): RegionUsage {
 function addConsumption(a: ContainerConsumption, b: ContainerConsumption): ContainerConsumption {
   return {
     rid: a.rid,
-    requests: byKey(
-      [...a.requests, ...b.requests],
-      ({ operation, status }) => `${operation} ${status}`,
-      (one, other) => ({ ...addFields(one, other), status: one.status }),
-    ),
     ranges: byKey(
       [...a.ranges, ...b.ranges],
       ({ id }) => id,

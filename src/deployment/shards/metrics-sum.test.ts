@@ -3,22 +3,19 @@ import { MetricsSum } from './metrics-sum.ts';
 
 /** A shard with one item, which has counted `count` of everything since `startedMs`. */
 function reading(startedMs: number, count: number) {
-  const latencyMs = { bounds: [], counts: [count], sum: count };
-  const requests = [{ operation: 'read', status: 200, count }];
   return {
-    operations: [{ operation: 'read', outcomes: { ok: count }, latencyMs }],
     peers: [],
     log: {},
     process: { id: 1 },
     usage: {
       startedMs,
-      containers: [{ rid: 'c', requests, ranges: [{ id: '0', throttled: count, items: 1 }] }],
+      containers: [{ rid: 'c', ranges: [{ id: '0', throttled: count, items: 1 }] }],
       probes: [{ target: 'A', reads: count }],
     },
   };
 }
 
-test('counters only grow by new operations while shards answer late, fall silent and reopen', () => {
+test('counters only grow by new counts while shards answer late, fall silent and reopen', () => {
   const sum = new MetricsSum();
   expect(sum.update([reading(1, 5), undefined], 100)).toMatchObject(reading(1, 5));
   for (const [second, count] of [

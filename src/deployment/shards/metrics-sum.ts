@@ -58,10 +58,9 @@ export class MetricsSum {
 /** Gauges, and the lists of containers, ranges and peers, are those of the last reading. */
 function withOffset({ last, offset }: ShardHistory): RegionMetrics {
   if (offset === undefined) return last;
-  const { operations, usage, peers, clockRefusals, pacedWrites } = addMetrics(last, offset);
+  const { usage, peers, clockRefusals, pacedWrites } = addMetrics(last, offset);
   return {
     ...last,
-    operations,
     clockRefusals,
     pacedWrites,
     peers: last.peers.map((peer, place) => ({ ...peer, visibility: peers[place]?.visibility })),
@@ -77,7 +76,7 @@ function withOffset({ last, offset }: ShardHistory): RegionMetrics {
 
 /** The reading with its counters multiplied by `sign`, and without the gauges of ranges. */
 function countersOf(metrics: RegionMetrics, sign: 1 | -1): RegionMetrics {
-  const { operations, peers, usage } = metrics;
+  const { peers, usage } = metrics;
   const signed = <T extends object>(fields: T): T =>
     Object.fromEntries(
       Object.entries(fields).map(([name, value]) => [name, typeof value === 'number' ? sign * value : value]),
@@ -89,17 +88,11 @@ function countersOf(metrics: RegionMetrics, sign: 1 | -1): RegionMetrics {
   });
   return {
     ...signed(metrics),
-    operations: operations.map((one) => ({
-      ...signed(one),
-      outcomes: signed(one.outcomes),
-      latencyMs: histogram(one.latencyMs),
-    })),
     peers: peers.map((peer) => ({ ...peer, visibility: peer.visibility && histogram(peer.visibility) })),
     usage: {
       ...signed(usage),
-      containers: usage.containers.map(({ rid, requests, ranges }) => ({
+      containers: usage.containers.map(({ rid, ranges }) => ({
         rid,
-        requests: requests.map((one) => ({ ...signed(one), status: one.status })),
         ranges: ranges.map((range) => ({ ...signed(range), peak: 0, bytes: 0, items: 0 })),
       })),
       probes: usage.probes.map(signed),

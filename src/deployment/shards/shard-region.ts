@@ -183,7 +183,6 @@ function moveLinks(options: ShardRegionOptions): MoveLinks {
 function linksToShards(
   options: ShardRegionOptions,
 ): Pick<LocalRegionOptions, 'otherShards' | 'accountEngine'> {
-  // The engine counts the failure of an operation that reads from other shards.
-  const accountEngine = createRoutedEngine({ ...options, unserved: undefined });
+  const accountEngine = createRoutedEngine(options);
   return { otherShards: accountEngine.items, accountEngine };
 }

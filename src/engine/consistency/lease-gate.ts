@@ -11,7 +11,6 @@ import { type Runtime, sleep } from '../../runtime/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { RequestContext } from '../messages.ts';
 import { defineItems, isReadOperation, operationOf } from '../operations.ts';
-import type { UnservedRequests } from '../requests/unserved.ts';
 
 export interface ShardLease {
   /** Whether no other process can be leading the shard. */
@@ -27,8 +26,6 @@ export interface LeaseGateOptions {
   readonly directory: Directory;
   readonly lease: ShardLease;
   readonly operationTimeoutMs: number;
-  /** Counts the operations that have waited in vain. */
-  readonly unserved?: UnservedRequests | undefined;
 }
 
 /** An operation waits for this share of a request's timeout, as it does for a leader. */
@@ -91,7 +88,7 @@ export class LeaseGate {
     request: Q,
     run: (request: Q) => R,
   ): Promise<Awaited<R>> {
-    const { runtime, lease, operationTimeoutMs, unserved } = this.#options;
+    const { runtime, lease, operationTimeoutMs } = this.#options;
     const sinceMs = runtime.monotonicMs();
     const waitedMs = () => runtime.monotonicMs() - sinceMs;
     while (!this.admits(name, request) && waitedMs() < operationTimeoutMs * WAIT_SHARE + lease.extraMs())
@@ -105,7 +102,6 @@ export class LeaseGate {
     } catch (error) {
       if (!(error instanceof DatabaseError) || this.vouchesFor(error, name)) throw error;
     }
-    unserved?.count(isReadOperation(name) ? 'read' : 'write');
     throw new DatabaseError('ServiceUnavailable', 'The shard of this request cannot reach its log now.');
   }
 }

@@ -39,7 +39,6 @@ import type {
   Subject,
 } from '../links/questions.ts';
 import type { ContainerPath } from '../messages.ts';
-import type { UnservedRequests } from '../requests/unserved.ts';
 import { shardFor } from '../routing/shard-router.ts';
 import { lacksWrites, notApplied } from './positions.ts';
 import { INDEXES_API, type IndexQuestion, QUORUM_API, RegionQuorums } from './region-quorums.ts';
@@ -53,8 +52,6 @@ interface RequestForwarderOptions {
   readonly own: Engine;
   /** Whether this process leads the region's copy of a shard. By default it leads all. */
   readonly leads?: ((shard: number) => boolean) | undefined;
-  /** Counts the requests that got no answer. */
-  readonly unserved?: UnservedRequests | undefined;
 }
 
 /** The instance of an API that has answered a request. */
@@ -111,16 +108,14 @@ export class RequestForwarder {
   readonly #own: Engine;
   readonly #timing: { readonly runtime: Runtime; readonly operationTimeoutMs: number };
   readonly #handlers: RequestHandlers;
-  readonly #unserved: UnservedRequests | undefined;
   readonly #outages: Outages;
   readonly #leads: (shard: number) => boolean;
   #waiting = 0;
 
-  constructor({ runtime, engine, own, unserved, leads = () => true }: RequestForwarderOptions) {
+  constructor({ runtime, engine, own, leads = () => true }: RequestForwarderOptions) {
     assert(own.inbox !== undefined, 'a shard has its own engine');
     this.#engine = engine;
     this.#own = own;
-    this.#unserved = unserved;
     this.#leads = leads;
     this.#outages = new Outages(runtime);
     this.#timing = { runtime, operationTimeoutMs: own.inbox.operationTimeoutMs };
@@ -234,9 +229,6 @@ export class RequestForwarder {
         if (answer !== HELD) return answer;
         await this.longRequests.awaitRelease(subject.path);
       }
-    } catch (error) {
-      if (error instanceof DatabaseError && error.kind.status !== 403) this.#unserved?.count('write');
-      throw error;
     } finally {
       this.#waiting--;
     }
@@ -284,7 +276,6 @@ export class RequestForwarder {
       // Here the request meets any refusal again, and its API reports that as usual.
       if (!['ServiceUnavailable', 'RequestTimeout', 'InternalServerError'].includes(error.code))
         return undefined;
-      this.#unserved?.count('write');
       throw error;
     }
   }

@@ -25,20 +25,18 @@ import type { ChargedRequest } from '../throughput/container-budgets.ts';
 import {
   type ChargedResult,
   type Governor,
-  payLate,
+  pay,
   refund,
   settle,
   type Ticket,
 } from '../throughput/governor.ts';
 import type { PartitionLoads } from '../throughput/partition-loads.ts';
 import type { MergedRanges } from './merged-ranges.ts';
-import type { Meter, OperationMeter } from './meter.ts';
 
 export interface OperationRunnerOptions {
   readonly runtime: Pick<Runtime, 'monotonicMs' | 'after'>;
   readonly directory: Pick<Directory, 'state'>;
   readonly deadlines: Deadlines;
-  readonly meter: Meter;
   /** Absent: operations are not charged to any budget. */
   readonly governor?: Governor | undefined;
   readonly loads?: PartitionLoads | undefined;
@@ -49,10 +47,8 @@ export interface OperationRunnerOptions {
 /** Node.js timers can fire a little early by the monotonic clock. */
 const TIMER_SLACK_MS = 2;
 
-/** An operation in progress, and the meter that counts its outcome. */
+/** An operation in progress. */
 interface Running {
-  /** Undefined for a bulk request, whose writes are counted in its place. */
-  readonly meter: OperationMeter | undefined;
   readonly startMs: number;
   readonly isRead: boolean;
   readonly key?: PartitionKey | undefined;
@@ -63,17 +59,15 @@ interface Running {
 type Request = Parameters<RangeBarrier['awaited']>[0] & ChargedRequest;
 
 /**
- * Admits an operation against its budget, enforces its deadline, and counts its outcome. At the deadline the
+ * Admits an operation against its budget, enforces its deadline, and pays its charge. At the deadline the
  * caller gets `RequestTimeout`, which leaves a write's outcome unknown. The runner also translates session
  * tokens between clients' ranges and partitions.
  */
 export class OperationRunner {
   readonly #options: OperationRunnerOptions;
-  readonly #reads: OperationMeter;
 
   constructor(options: OperationRunnerOptions) {
     this.#options = options;
-    this.#reads = options.meter.of('read');
   }
 
   get runtime(): OperationRunnerOptions['runtime'] {
@@ -86,7 +80,6 @@ export class OperationRunner {
     const target = ranges.inward(asked, true);
     const startMs = target.requestedAtMs ?? runtime.monotonicMs();
     const running: Running = {
-      meter: this.#reads,
       startMs,
       isRead: true,
       key: asked.partitionKey,
@@ -139,20 +132,19 @@ export class OperationRunner {
     return Object.assign({ requestedAtMs }, request, { requestedAtMs });
   }
 
-  /** Runs an operation under its deadline, and counts it under its name. */
+  /** Runs an operation under its deadline and its budget. */
   run<R extends Request, A extends ResultHead>(
     operation: string,
     asked: R,
     begin: (request: R) => Promise<A>,
     isRead = false,
   ): Promise<A> {
-    const { runtime, directory, deadlines, meter, news, ranges, governor } = this.#options;
+    const { runtime, directory, deadlines, news, ranges, governor } = this.#options;
     const request = ranges.inward(asked, isRead);
     // Only `served` loses its token: MergedRanges needs the request's token for the result's at every level.
     const served = isRead ? atItsLevel(directory.state, request) : request;
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     const running: Running = {
-      meter: meter.of(operation),
       startMs,
       isRead,
       key: asked.partitionKey,
@@ -169,44 +161,40 @@ export class OperationRunner {
     return this.#inTime(running, answering, request);
   }
 
-  /** Like `run`, but admits and counts each write as if it had come alone. */
+  /** Like `run`, but admits and charges each write as if it had come alone. */
   async runBulk(inner: Items, asked: BulkRequest): Promise<BulkResult> {
     const { runtime, news, ranges } = this.#options;
     const request = ranges.inward(asked);
     const startMs = request.requestedAtMs ?? runtime.monotonicMs();
     const results = asked.writes.map((): BulkWriteResult => 'deferred');
-    // Either the answer or a failure takes the writes out, so each is counted once.
-    const uncounted = this.#admitEach(request, startMs, results);
-    const admitted = { ...request, writes: asked.writes.filter((_, at) => uncounted.has(at)) };
+    // Either the answer or a failure takes the writes out, so each is settled once.
+    const unsettled = this.#admitEach(request, startMs, results);
+    const admitted = { ...request, writes: asked.writes.filter((_, at) => unsettled.has(at)) };
     const run = async (): Promise<BulkResult> => {
       await news.awaited(admitted);
       const { results: own, ...head } = await inner.bulk(admitted);
-      for (const [place, [at, running]] of [...uncounted].entries())
-        results[at] = this.#counted(running, own[place] as BulkWriteResult, head);
-      uncounted.clear();
+      for (const [place, [at, running]] of [...unsettled].entries())
+        results[at] = this.#settled(running, own[place] as BulkWriteResult, head);
+      unsettled.clear();
       return { ...head, results };
     };
     try {
-      return await this.#inTime(
-        { meter: undefined, startMs, isRead: false, ticket: undefined },
-        run(),
-        request,
-      );
+      return await this.#inTime({ startMs, isRead: false, ticket: undefined }, run(), request);
     } catch (error) {
-      for (const running of uncounted.values()) this.#failed(running, error);
-      uncounted.clear();
+      for (const running of unsettled.values()) this.#failed(running, error);
+      unsettled.clear();
       throw error;
     }
   }
 
   /** Returns the admitted writes by their position. The refusals of the others go to `results`. */
   #admitEach(request: BulkRequest, startMs: number, results: BulkWriteResult[]): Map<number, Running> {
-    const { runtime, meter, governor } = this.#options;
+    const { runtime, governor } = this.#options;
     const { path, priority, bucket, writes, stopsAtFailure } = request;
     const [admitted, nowMs] = [new Map<number, Running>(), runtime.monotonicMs()];
     for (const [at, write] of writes.entries()) {
       const { kind, partitionKey } = write;
-      const running = { meter: meter.of(kind), startMs, isRead: false, key: partitionKey, ticket: undefined };
+      const running = { startMs, isRead: false, key: partitionKey, ticket: undefined };
       const charged = { path, partitionKey, ...(priority && { priority }), ...(bucket && { bucket }) };
       try {
         const isWhole = write.kind === 'create' || write.kind === 'upsert';
@@ -222,7 +210,7 @@ export class OperationRunner {
     return admitted;
   }
 
-  #counted(running: Running, result: BulkWriteResult, head: ResultHead): BulkWriteResult {
+  #settled(running: Running, result: BulkWriteResult, head: ResultHead): BulkWriteResult {
     if (result === 'deferred') {
       if (running.ticket !== undefined) refund(running.ticket, this.#options.runtime.monotonicMs());
     } else if ('error' in result) {
@@ -233,9 +221,9 @@ export class OperationRunner {
 
   /** Like `run`, for an operation without a session token or a charge. */
   async runUncharged<A>(operation: string, begin: () => Promise<A>): Promise<A> {
-    const { runtime, meter } = this.#options;
+    const { runtime } = this.#options;
     const isRead = isReadOperation(operation);
-    const running = { meter: meter.of(operation), startMs: runtime.monotonicMs(), isRead, ticket: undefined };
+    const running = { startMs: runtime.monotonicMs(), isRead, ticket: undefined };
     const ending = async () => ({ answer: await begin(), charge: 0 });
     return (await this.#inTime(running, ending(), {})).answer;
   }
@@ -247,22 +235,18 @@ export class OperationRunner {
     return runtime.monotonicMs() - requestedAtMs >= deadlines.lengthMs;
   }
 
-  #succeeded({ meter, startMs, key, ticket }: Running, result: ChargedResult): void {
-    const nowMs = this.#options.runtime.monotonicMs();
-    meter?.succeeded(nowMs - startMs, result.charge);
+  #succeeded({ key, ticket }: Running, result: ChargedResult): void {
     if (ticket === undefined) return;
-    settle(ticket, result, nowMs);
+    settle(ticket, result, this.#options.runtime.monotonicMs());
     if (hasHead(result)) this.#options.loads?.add(result, key);
   }
 
-  #failed({ meter, startMs, ticket }: Running, error: unknown): void {
+  #failed({ ticket }: Running, error: unknown): void {
+    if (ticket === undefined) return;
     const nowMs = this.#options.runtime.monotonicMs();
-    if (isRedirect(error) || isUncommitted(error) || isIndexingBacklog(error)) {
-      if (ticket !== undefined) refund(ticket, nowMs);
-      return;
-    }
-    meter?.failed(nowMs - startMs, error);
-    if (ticket !== undefined) this.#options.governor?.settleFailure(ticket, error, nowMs);
+    refund(ticket, nowMs);
+    const isRepeated = isRedirect(error) || isUncommitted(error) || isIndexingBacklog(error);
+    if (!isRepeated && error instanceof ResultError) pay(ticket, error.head.charge, nowMs);
   }
 
   #inTime<A extends { readonly charge: number }>(
@@ -291,7 +275,7 @@ export class OperationRunner {
           if (deadline.end()) fail(error);
           // The caller has its timeout already, but the work until then is not free.
           else if (running.ticket !== undefined && error instanceof ResultError)
-            payLate(running.ticket, error.head.charge, this.#options.runtime.monotonicMs());
+            pay(running.ticket, error.head.charge, this.#options.runtime.monotonicMs());
         },
       );
     });

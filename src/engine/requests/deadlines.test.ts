@@ -1,10 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { Directory } from '../../account/index.ts';
-import { DatabaseError } from '../../errors/index.ts';
 import type { Items } from '../items-interface.ts';
 import type { FeedScope, ItemResult, ItemTarget } from '../messages.ts';
 import { timedConflicts, withDeadlines } from '../metering/deadline-layer.ts';
-import { Meter } from '../metering/meter.ts';
 import { OperationRunner } from '../metering/operation-runner.ts';
 import { Deadlines } from './deadlines.ts';
 
@@ -104,37 +102,33 @@ describe('timed items', () => {
 
   function over(read: () => ItemResult | Promise<ItemResult>) {
     const { runtime, run } = clock();
-    const meter = new Meter();
     const deadlines = new Deadlines(runtime, 5_000);
     const news = { awaited: () => undefined };
     const same = <T>(value: T) => value;
     const ranges = { inward: same, outward: same, outwardFailure: same };
-    const options = { runtime, directory: {} as Directory, deadlines, meter, news, ranges };
+    const options = { runtime, directory: {} as Directory, deadlines, news, ranges };
     const runner = new OperationRunner(options);
     const items = withDeadlines({ read } as unknown as Items, runner);
-    return { run, meter, runner, items, read: () => items.read({} as ItemTarget) };
+    return { run, runner, items, read: () => items.read({} as ItemTarget) };
   }
 
-  test('a synchronous answer stays synchronous, and is metered', () => {
-    const { read, meter } = over(() => answer);
+  test('a synchronous answer stays synchronous', () => {
+    const { read } = over(() => answer);
     expect(read()).toBe(answer);
-    const [counts] = meter.snapshot();
-    expect(counts).toMatchObject({ operation: 'read', charge: 2.5, outcomes: { ok: 1, failed: 0 } });
   });
 
   test('a read that never ends times out, and reports that it changed nothing', async () => {
-    const { read, run, meter } = over(() => new Promise(() => undefined));
+    const { read, run } = over(() => new Promise(() => undefined));
     const reading = Promise.resolve(read());
     run(4_999);
     run(5_001);
     await expect(reading).rejects.toMatchObject({ code: 'RequestTimeout' });
     await expect(reading).rejects.toThrow('it changed nothing');
-    expect(meter.snapshot()[0]?.outcomes).toMatchObject({ ok: 0, timedOut: 1 });
   });
 
   test('the calls of one request share its deadline, and none begins after it', async () => {
     let begun = 0;
-    const { items, run, meter } = over(() => {
+    const { items, run } = over(() => {
       begun += 1;
       return new Promise(() => undefined);
     });
@@ -148,11 +142,10 @@ describe('timed items', () => {
     const listing = items.list({ path: {}, requestedAtMs: 0 } as unknown as FeedScope);
     await expect(listing).rejects.toThrow('did not begin');
     expect(begun).toBe(1);
-    expect(meter.snapshot().map(({ outcomes }) => outcomes.timedOut)).toEqual([2, 1]);
   });
 
   test('calls of the conflicts feed time out too', async () => {
-    const { runner, run, meter } = over(() => answer);
+    const { runner, run } = over(() => answer);
     const never = () => new Promise<never>(() => undefined);
     const path = { database: 'd', container: 'c' };
     const stuck = timedConflicts(runner, { list: never, read: never, delete: never });
@@ -160,27 +153,8 @@ describe('timed items', () => {
     run(5_001);
     for (const { status } of await Promise.allSettled(asked)) expect(status).toBe('rejected');
     for (const asking of asked) await expect(asking).rejects.toMatchObject({ code: 'RequestTimeout' });
-    expect(meter.snapshot().filter(({ outcomes }) => outcomes.timedOut === 1)).toHaveLength(3);
 
     const prompt = timedConflicts(runner, { list: async () => [], read: never, delete: never });
     expect(await prompt.list(path)).toEqual([]);
-  });
-
-  test.each([
-    [new DatabaseError('NotFound', ''), 'refused'],
-    [new DatabaseError('StalenessBoundReached', ''), 'throttled'],
-    [new DatabaseError('ServiceUnavailable', ''), 'failed'],
-    [new DatabaseError('ScriptTimeout', ''), 'refused'],
-    [new RangeError('a bug'), 'failed'],
-  ])('%s is counted as %s', async (error, outcome) => {
-    const later = over(() => Promise.reject(error));
-    await expect(later.read()).rejects.toBe(error);
-    const atOnce = over(() => {
-      throw error;
-    });
-    expect(atOnce.read).toThrow();
-    for (const { meter } of [later, atOnce]) {
-      expect(meter.snapshot()[0]?.outcomes[outcome as 'ok']).toBe(1);
-    }
   });
 });

@@ -31,7 +31,6 @@ import { isReadOperation } from '../operations.ts';
 import { Deadlines } from '../requests/deadlines.ts';
 import { redirectionOf } from '../requests/redirect.ts';
 import { MISPLACED } from '../requests/uncommitted.ts';
-import type { UnservedRequests } from '../requests/unserved.ts';
 import { decodeError } from '../requests/wire-error.ts';
 import type { Work } from '../writes/write-interfaces.ts';
 import type {
@@ -52,8 +51,6 @@ export interface ShardRouterOptions {
   readonly transport: ShardTransport;
   readonly operationTimeoutMs: number;
   readonly lease?: Pick<ShardLease, 'extraMs'>;
-  /** Counts the operations that no shard answered. */
-  readonly unserved?: UnservedRequests | undefined;
 }
 
 type Result<N extends OperationName> = Awaited<ReturnType<ShardOperations[N]>>;
@@ -63,19 +60,6 @@ const RETRY_SHARE = 0.8;
 const RETRY_MS = 50;
 /** The router waits this much longer than the timeout, so that a live shard reports the timeout itself. */
 const GRACE_MS = 1_000;
-/** The operations that `unserved` does not count, because they are not requests for items. */
-const METADATA: readonly OperationName[] = [
-  'usage',
-  'indexFigures',
-  'replaceContainer',
-  'proposeKeys',
-  'renewKeys',
-  'withdrawKeys',
-  'pay',
-  'forward',
-  'positions',
-  'reach',
-];
 /** These take as long as a container or a client's request is large. */
 const UNTIMED: readonly OperationName[] = ['replaceContainer', 'proposeKeys', 'forward', 'reach'];
 
@@ -111,7 +95,6 @@ export class ShardRouter {
       }
       if (hasLeft(directory.state, region)) throw regionGone(region);
       if (this.#isLate(startMs)) {
-        this.#countUnserved(name);
         throw new DatabaseError('ServiceUnavailable', 'No node serves the shard of this request now.');
       }
       await sleep(runtime, RETRY_MS);
@@ -155,7 +138,6 @@ export class ShardRouter {
       });
     });
     if (outcome === 'unknown' && !isReadOperation(name)) {
-      this.#countUnserved(name);
       throw new DatabaseError(
         'RequestTimeout',
         `Shard ${shard} did not answer; whether a write took effect is unknown.`,
@@ -195,10 +177,6 @@ export class ShardRouter {
     // The shard itself forwards the writes that have a home, so the question names no container.
     const shard = named ?? shardFor(this.containerOf(request.path), request);
     return { shard, region: deciderOf(directory.state, { region, shard }).region };
-  }
-
-  #countUnserved(name: OperationName): void {
-    if (!METADATA.includes(name)) this.#options.unserved?.count(isReadOperation(name) ? 'read' : 'write');
   }
 
   #isLate(startMs: number): boolean {

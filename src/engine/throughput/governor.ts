@@ -29,11 +29,10 @@ import type { Runtime } from '../../runtime/index.ts';
 import { ownerNotFound } from '../catalog/region-partitions.ts';
 import { isReadOperation } from '../operations.ts';
 import { LOOKUP_CHARGE, sizeCharge } from '../requests/charge.ts';
-import { ResultError } from '../requests/result-error.ts';
 import { Budget } from './budget.ts';
 import { budgetsFor, type ChargedRequest } from './container-budgets.ts';
 import type { SharedBudgets } from './shared-budgets.ts';
-import type { DiscardCounts, RangeUsage, RegionUsage, RequestCounts } from './usage.ts';
+import type { DiscardCounts, RangeUsage, RegionUsage } from './usage.ts';
 
 export interface GovernorOptions {
   readonly settings?: Settings | undefined;
@@ -60,8 +59,6 @@ export interface Ticket extends Payer {
 }
 
 interface OperationLedger {
-  readonly operation: string;
-  readonly byStatus: Map<number, RequestCounts>;
   /** A moving average, for a request of weight 1. */
   typicalCharge: number;
 }
@@ -75,11 +72,10 @@ interface ContainerLedger {
   readonly operations: Map<string, OperationLedger>;
 }
 
-/** The parts of an operation's result that are counted. */
+/** The parts of an operation's result that are paid for. */
 export interface ChargedResult {
   readonly charge: number;
   readonly chargedElsewhere?: number | undefined;
-  readonly status?: number;
 }
 
 /** One expensive operation must not make the following cheap ones reserve a whole budget. */
@@ -95,7 +91,6 @@ export class Governor {
   readonly #ledgers = new Map<string, ContainerLedger>();
   /** By the rid of the container or database that has the throughput, then by range id. */
   readonly #budgets = new Map<string, Map<string, Budget>>();
-  #rateLimited = 0;
 
   constructor(options: GovernorOptions) {
     this.#options = options;
@@ -111,11 +106,7 @@ export class Governor {
     const ledger = container.operations.get(operation) ?? this.#addOperation(container, operation);
     const payer = payerOf(request, ownBudgets(request, record, container));
     const refusal = refusalBy(payer, nowMs);
-    if (refusal !== undefined) {
-      this.#rateLimited++;
-      count(ledger, 429, 0);
-      throw refusal;
-    }
+    if (refusal !== undefined) throw refusal;
     const weight = request.body === undefined ? 1 : sizeCharge(request.body.length) / sizeCharge(0);
     const { budgets, isLowPriority, bucket } = payer;
     const ticket = {
@@ -138,7 +129,7 @@ export class Governor {
   }
 
   /**
-   * Admits this shard's part of a read that another shard coordinates and counts.
+   * Admits this shard's part of a read that another shard coordinates.
    * @throws DatabaseError `TooManyRequests`
    */
   admitPart(request: ChargedRequest): void {
@@ -153,22 +144,13 @@ export class Governor {
     spend(payerOf(request, this.#budgetsOf(request, nowMs)), nowMs, units);
   }
 
-  /** Like `settle`, for an operation that failed. */
-  settleFailure(ticket: Ticket, error: unknown, nowMs: number): void {
-    const charge = error instanceof ResultError ? error.head.charge : 0;
-    spend(ticket, nowMs, charge - ticket.estimate);
-    count(ticket.ledger, error instanceof DatabaseError ? error.kind.status : 500, charge);
-    // Another shard's budget has refused its part.
-    if (error instanceof DatabaseError && error.message.startsWith(REFUSAL)) this.#rateLimited++;
-  }
-
   #budgetsOf(request: ChargedRequest, nowMs: number): readonly Budget[] {
     const record = this.#options.directory.findContainer(request.path.database, request.path.container);
     if (record === undefined || (record.dropped ?? record.staged) !== undefined) return [];
     return ownBudgets(request, record, this.#ledgerOf(record, nowMs));
   }
 
-  /** Drops the counts and budgets of a deleted container. */
+  /** Drops the budgets of a deleted container. */
   forget({ rid, databaseRid }: ContainerRecord): void {
     this.#ledgers.delete(rid);
     this.#budgets.delete(rid);
@@ -179,17 +161,16 @@ export class Governor {
     const { directory, runtime, sizeOf } = this.#options;
     const nowMs = runtime.monotonicMs();
     const containers = userContainers(directory.state).map((record) => {
-      const { budgets, operations } = this.#ledgerOf(record, nowMs);
-      const requests = [...operations.values()].flatMap(({ byStatus }) => [...byStatus.values()]);
+      const { budgets } = this.#ledgerOf(record, nowMs);
       const ranges = rangesOf(record).map((range, index) => {
         const budget = (budgets[index] ?? budgets[0]) as Budget;
         const { rate: provisioned, throttled } = budget;
         const peak = isInShard(directory.state, record, range.partitions[0]) ? budget.peak(nowMs) : 0;
         return { id: range.id, provisioned, peak, throttled, ...sizeOf(range) };
       });
-      return { rid: record.rid, requests: requests.map((counts) => ({ ...counts })), ranges };
+      return { rid: record.rid, ranges };
     });
-    return { startedMs: this.#startedMs, containers, rateLimited: this.#rateLimited };
+    return { startedMs: this.#startedMs, containers };
   }
 
   #ledgerOf(record: ContainerRecord, nowMs: number): ContainerLedger {
@@ -233,11 +214,7 @@ export class Governor {
 
   #addOperation({ operations }: ContainerLedger, operation: string): OperationLedger {
     const isRead = isReadOperation(operation);
-    const ledger = {
-      operation,
-      byStatus: new Map(),
-      typicalCharge: isRead ? LOOKUP_CHARGE : sizeCharge(0),
-    };
+    const ledger = { typicalCharge: isRead ? LOOKUP_CHARGE : sizeCharge(0) };
     operations.set(operation, ledger);
     return ledger;
   }
@@ -246,20 +223,23 @@ export class Governor {
 /** Replaces the estimate with the charge of an operation that has succeeded. */
 export function settle(ticket: Ticket, result: ChargedResult, nowMs: number): void {
   const { ledger, estimate, weight } = ticket;
-  const { charge, chargedElsewhere = 0, status = 200 } = result;
+  const { charge, chargedElsewhere = 0 } = result;
   const due = charge - chargedElsewhere;
   if (due !== estimate) spend(ticket, nowMs, due - estimate);
   ledger.typicalCharge += SMOOTHING * (Math.min(due / weight, ESTIMATE_MAX) - ledger.typicalCharge);
-  count(ledger, status, charge);
 }
 
-/** Pays for an operation that has ended after its timeout was settled. */
-export function payLate(ticket: Ticket, charge: number, nowMs: number): void {
+/** Whether the message of an error, in any protocol's form, is that of a budget's refusal. */
+export function isOverBudget(message: string): boolean {
+  return message.includes(REFUSAL);
+}
+
+/** Pays for the work of an operation that has failed or timed out. */
+export function pay(ticket: Ticket, charge: number, nowMs: number): void {
   spend(ticket, nowMs, charge);
-  count(ticket.ledger, 408, charge, 0);
 }
 
-/** Returns the estimate of an operation that another attempt will count and pay for. */
+/** Returns the estimate of an operation that has not succeeded. */
 export function refund(ticket: Ticket, nowMs: number): void {
   spend(ticket, nowMs, -ticket.estimate);
 }
@@ -304,14 +284,4 @@ function spend({ budgets, isLowPriority, bucket }: Payer, nowMs: number, units: 
     budget.spend(nowMs, units / budgets.length, isLowPriority);
     budget.bucket(bucket)?.spend(nowMs, units / budgets.length, isLowPriority);
   }
-}
-
-function count({ operation, byStatus }: OperationLedger, status: number, charge: number, requests = 1): void {
-  const counts = byStatus.get(status);
-  if (counts === undefined) {
-    byStatus.set(status, { operation, status, count: requests, charge });
-    return;
-  }
-  counts.count += requests;
-  counts.charge += charge;
 }

@@ -6,22 +6,12 @@ export interface RegionUsage {
   /** Unix milliseconds. Another value means that the counts began again. */
   readonly startedMs: number;
   readonly containers: readonly ContainerConsumption[];
-  /** Operations refused by a budget. Every other 429 counts against the throughput SLA. */
-  readonly rateLimited: number;
   readonly probes: readonly ProbeCounts[];
 }
 
 export interface ContainerConsumption {
   readonly rid: string;
-  readonly requests: readonly RequestCounts[];
   readonly ranges: readonly RangeUsage[];
-}
-
-export interface RequestCounts {
-  readonly operation: string;
-  readonly status: number;
-  count: number;
-  charge: number;
 }
 
 /**

@@ -15,7 +15,7 @@ import {
   type StatementResult,
   serveStatement,
   TEMPORARY_COLLECTION,
-  tableRequestKind,
+  unservedTable,
 } from '../../api/protocol/index.ts';
 import { type AccountKeys, refuseReboundPage } from '../../api/sql/index.ts';
 import { assert, type Settings, Slots } from '../../base/index.ts';
@@ -25,11 +25,11 @@ import {
   type Served,
   SHARD_API,
   type ShardMessage,
-  type UnservedRequests,
   unknownOutcome,
   unreached,
 } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import { REFUSED_CONNECTION, type RequestCounter } from '../../monitor/index.ts';
 import type {
   Cancel,
   Connection,
@@ -69,7 +69,8 @@ export interface RegionApisOptions
   > {
   readonly keys: () => AccountKeys;
   readonly access?: AccessControl;
-  readonly unserved?: UnservedRequests;
+  /** Absent where a router counts the HTTP requests. */
+  readonly httpCounter?: RequestCounter | undefined;
   readonly isKeyPublic?: boolean | undefined;
   readonly settings?: Settings | undefined;
   readonly apiAddressOf?: ApiAddressOf | undefined;
@@ -128,7 +129,7 @@ export class RegionApis {
       enter: () => {
         if (this.#options.access?.admits(address) === false) return undefined;
         const api = this.#enter(name);
-        if (api === undefined) this.#options.unserved?.count('connection');
+        if (api === undefined) this.#options.slowLog?.requests.count(REFUSED_CONNECTION);
         if (api === undefined || api instanceof Promise) return api;
         assert('accept' in api, 'only an API over connections gets connections');
         return (accepted) => api.accept(accepted);
@@ -142,13 +143,8 @@ export class RegionApis {
   }
 
   handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {
-    const counted = (response: HttpResponse): HttpResponse => {
-      if (response === UNAVAILABLE || response === INTERRUPTED)
-        this.#options.unserved?.count(tableRequestKind(request));
-      return response;
-    };
-    const response = this.#handle(name, request);
-    return response instanceof Promise ? response.then(counted) : counted(response);
+    const handler = (counted: HttpRequest) => this.#handle(name, counted);
+    return (this.#options.httpCounter?.counting(handler, unservedTable) ?? handler)(request);
   }
 
   #handle(name: ApiName, request: HttpRequest): HttpResponse | Promise<HttpResponse> {

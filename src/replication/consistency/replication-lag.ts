@@ -111,7 +111,10 @@ export class ReplicationLag {
       else runs.push({ operations, ms });
     });
     if (earlier === 0) return runs;
-    return [{ operations: earlier, ms: this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0 }, ...runs];
+    return [
+      { operations: earlier, ms: this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0 },
+      ...runs,
+    ];
   }
 
   /** Forgets the ages of the writes that all of `origins` have. */

@@ -14,6 +14,7 @@ import {
   type RegionListening,
   urlHost,
 } from '../../deployment/index.ts';
+import { REFUSED_CONNECTION } from '../../monitor/index.ts';
 import type { ApiAddressOf, LocalRegion } from '../../region/index.ts';
 import type { SupervisedRegions } from '../supervised-regions.ts';
 import { type ApiConnections, apiConnections } from './connection-strings.ts';
@@ -23,7 +24,7 @@ const SQL_PORT_COUNT = 10;
 /** The distance between an API's ports. The default ports of Gremlin and Table are adjacent. */
 export const REGION_PORT_STEP = 10;
 
-type ServedRegion = Pick<LocalRegion, 'apis' | 'unserved'>;
+type ServedRegion = Pick<LocalRegion, 'apis' | 'slowLog'>;
 
 export class ApiEndpoints {
   readonly #directory: Directory;
@@ -81,7 +82,7 @@ export class ApiEndpoints {
   async #openRegion(region: string, member: ServedRegion): Promise<void> {
     if (this.#regionListeners.has(region)) return;
     const listeners = await listenApis(this.listenOptionsOf(region), () => member.apis, {
-      onUnserved: (kind) => member.unserved.count(kind),
+      onUnserved: (request) => member.slowLog.requests.count(request),
     });
     this.#regionListeners.set(region, listeners);
     this.setPorts(region, listeners.ports);
@@ -97,7 +98,7 @@ export class ApiEndpoints {
   async openGlobal(deployment: Pick<LocalDeployment, 'route' | 'foremost'>): Promise<void> {
     const { route } = deployment;
     const listeners = await listenApis(this.#global, () => deployment.foremost().apis, {
-      onUnserved: (kind) => deployment.foremost().unserved.count(kind),
+      onUnserved: (request) => deployment.foremost().slowLog.requests.count(request),
       hold: () => route.hold,
     });
     this.#follow(listeners, route);
@@ -107,7 +108,7 @@ export class ApiEndpoints {
   async proxyGlobal(admits: (address: string) => boolean, deployment: SupervisedRegions): Promise<void> {
     const { route } = deployment;
     const onRefused = (peer: string): void => {
-      if (admits(peer)) deployment.unservedAt(undefined).count('connection');
+      if (admits(peer)) deployment.unservedAt(undefined).count(REFUSED_CONNECTION);
     };
     const target = (peer: string) =>
       admits(peer) ? this.#proxyTargets.get(route.region() ?? '') : undefined;

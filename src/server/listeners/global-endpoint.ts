@@ -3,11 +3,11 @@ import {
   createInterruptedRefusal,
   createRefusal,
   createRegionDownRefusal,
-  sqlRequestKind,
+  unservedSql,
 } from '../../api/sql/index.ts';
 import type { GlobalRoute } from '../../deployment/index.ts';
-import type { UnservedRequests } from '../../engine/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
+import type { RequestCounter } from '../../monitor/index.ts';
 import { type HttpHandler, HttpProxy, type HttpRequest, type Runtime } from '../../runtime/index.ts';
 import type { RegionHandlers } from './region-listeners.ts';
 
@@ -19,7 +19,7 @@ export interface GlobalEndpointOptions {
   /** The port of the route's region; undefined when none is available. */
   readonly regionPort: () => number | undefined;
   /** Counts the failures to reach the region on `port`. */
-  readonly unservedAt?: (port: number | undefined) => UnservedRequests;
+  readonly unservedAt?: (port: number | undefined) => RequestCounter;
 }
 
 interface GlobalEndpoint extends RegionHandlers {
@@ -50,7 +50,7 @@ export function createGlobalEndpoint(options: GlobalEndpointOptions): GlobalEndp
   );
   const forward: GlobalEndpoint['forward'] = (request, port) => {
     const fail = (refuse: HttpHandler): ReturnType<HttpHandler> => {
-      options.unservedAt?.(port).count(sqlRequestKind(request));
+      options.unservedAt?.(port).count(unservedSql(request));
       return refuse(request);
     };
     if (port === undefined) return fail(unavailable);

@@ -1,5 +1,6 @@
 /** Forwarded writes of all five APIs, on the simulated clock. B is the home, and the clients are in C. */
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Budget } from '../../../src/engine/throughput/budget.ts';
 import { KEYS, openApiDeployment } from '../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
@@ -116,18 +117,15 @@ describe.each(Object.keys(APIS))('%s', (api) => {
   test('a write takes a trip to the home and one to a majority, is charged once, and its region has it with the reply', async () => {
     const world = await connected();
     const { regions, add, count, until } = world;
-    const charged = () =>
-      regions.names
-        .flatMap((name) => Object.values(regions.region(name).metrics().operations))
-        .reduce((sum, { charge }) => sum + charge, 0);
+    const spend = vi.spyOn(Budget.prototype, 'spend');
+    onTestFinished(() => spend.mockRestore());
     const measure = async (write) => {
-      const [startMs, before] = [regions.machine('C').monotonicMs(), charged()];
+      spend.mockClear();
+      const startMs = regions.machine('C').monotonicMs();
       await write();
-      return {
-        trips: Math.floor((regions.machine('C').monotonicMs() - startMs) / DELAY_MS) / 2,
-        charge: charged() - before,
-        count: await count(),
-      };
+      const trips = Math.floor((regions.machine('C').monotonicMs() - startMs) / DELAY_MS) / 2;
+      const charge = spend.mock.calls.reduce((sum, [, units]) => sum + units, 0);
+      return { trips, charge, count: await count() };
     };
     const forwarded = await until(measure(add));
     const local = await until(measure((await until(APIS[api](world, 'B'))).add));

@@ -170,7 +170,10 @@ describe('orrery status', () => {
     ];
     answers['GET /readyz'] = { status: 200, body: { status: 'ready' } };
     answers['GET /topology'] = { status: 200, body: { regions } };
-    answers['GET /replication'] = { status: 200, body: [west, north, west].map((region) => ({ ...line, region })) };
+    answers['GET /replication'] = {
+      status: 200,
+      body: [west, north, west].map((region) => ({ ...line, region })),
+    };
     expect((await run(status, ['--management', management])).out).toEqual([
       'ready',
       'West US       read/write  partitions 2  lag 12 operations 40 ms  siblings 2  tombstones 0  conflicts 0',

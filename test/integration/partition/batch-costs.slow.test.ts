@@ -139,9 +139,8 @@ test.each(['true', 'false'])(
       expect(json.map(({ statusCode }) => statusCode)).toEqual(operations.map(() => 201));
       await deployment.region(0).host.drain();
     });
-    const { host, parts } = deployment.region(0);
+    const { host } = deployment.region(0);
     expect(host.get([...host.numbers()][0]).tail()).toBe(Math.ceil(100 / 16));
-    expect(parts.meter.of('create').outcomes.ok).toBe(100);
     await deployment.close();
     expect(work).toEqual({ ...INSERT, validations: 1 });
   },

@@ -10,6 +10,7 @@ import type { Request, Session } from '../request.ts';
 import type { SchemaChange, SchemaOutline } from '../schema/catalog.ts';
 import { type BoundStatement, faultTargetOf } from '../statement-subject.ts';
 import type { Reader, Writer } from '../types/bytes.ts';
+import { counted } from './counted-message.ts';
 import { runInItsRegion } from './forwarded-messages.ts';
 import {
   type BoundMessage,
@@ -203,11 +204,10 @@ export class Conversation {
   #run(message: Message, bound: BoundMessage): Promise<Response> {
     const { request, statements } = bound;
     if (this.isEnding && !statements[0]?.plan.readsTopology) throw ending();
-    if (!this.#node.context.faults?.isActive) return runInItsRegion(this.#node, message, bound);
-    return strike(request, statements, message.attempt).then(
-      () => runInItsRegion(this.#node, message, bound),
-      (error: unknown) => responseOf(bound, Promise.reject(error)),
-    );
+    const run = () => runInItsRegion(this.#node, message, bound);
+    if (!this.#node.context.faults?.isActive) return counted(message, bound, run);
+    const fail = (error: unknown) => responseOf(bound, Promise.reject(error));
+    return counted(message, bound, () => strike(request, statements, message.attempt).then(run, fail));
   }
 }
 

@@ -9,6 +9,7 @@ import type { PartitionName, Session } from '../request.ts';
 import { quorumSizeOf } from '../rows/consistency.ts';
 import { subjectOf, writtenPlaceOf } from '../statement-subject.ts';
 import { Reader, Writer } from '../types/bytes.ts';
+import { endingOf } from './counted-message.ts';
 import {
   type BoundMessage,
   bindMessage,
@@ -26,7 +27,7 @@ export interface ForwardedMessage extends Pick<Message, 'opcode' | 'version' | '
   readonly prepared: readonly PreparedSource[];
 }
 
-interface Answer extends Pick<Response, 'opcode' | 'charge'> {
+interface Answer extends Pick<Response, 'opcode' | 'charge' | 'ending'> {
   readonly body: Buffer;
 }
 
@@ -98,7 +99,12 @@ async function forward(
 ): Promise<Response> {
   const sent = messageOf(node, message, bound);
   message.onForward?.();
-  const answer = await node.context.forwarder?.send<Answer>('cassandra', subject, sent);
+  let answer: Answer | undefined;
+  try {
+    answer = await node.context.forwarder?.send<Answer>('cassandra', subject, sent);
+  } catch (error) {
+    return responseOf(bound, Promise.reject(error));
+  }
   return answer === undefined ? runInRegion(node, message, bound) : responseFrom(answer);
 }
 
@@ -179,7 +185,11 @@ async function answerOf(
   } catch (error) {
     if (isHomeMoved(error)) throw error;
     const failure = toCqlError(error, attempt, node.context);
-    response = { opcode: OPCODES.error, write: (out) => writeError(out, failure, attempt) };
+    response = {
+      opcode: OPCODES.error,
+      ending: endingOf(error),
+      write: (out) => writeError(out, failure, attempt),
+    };
   }
   const { write, ...head } = response;
   const out = new Writer();

@@ -1,6 +1,7 @@
 /** Decodes and runs the messages that carry statements: QUERY, EXECUTE and BATCH. */
 import { mapSteps, StepCounter, type Steps, WORK_PER_TURN } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import type { Ending } from '../../../monitor/index.ts';
 import { PartialWriteError } from '../../protocol/index.ts';
 import type { CqlNode } from '../cql-node.ts';
 import { CqlError, refuse } from '../errors.ts';
@@ -33,6 +34,8 @@ export const OPCODES = {
 export interface Response {
   readonly opcode: number;
   readonly charge?: number;
+  /** Of an error that another node or region has encoded. */
+  readonly ending?: Ending;
   write?(out: Writer): void;
 }
 

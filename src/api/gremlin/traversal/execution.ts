@@ -91,6 +91,7 @@ export class Execution {
   /** An injected fault closes the connection in place of the responses. */
   isReplyLost = false;
   #statements: readonly Traversal[] = [];
+  #path: Grant['path'] | undefined;
   readonly #context: ApiContext;
   readonly #scans: ScanScheduler;
   readonly #graphs: Graph[] = [];
@@ -98,7 +99,6 @@ export class Execution {
   readonly #locks: Locks;
   readonly #hops: HopCache;
   readonly #steps: RequestSteps;
-  readonly #queuedMs: number;
   /** The request units of earlier attempts. */
   #earlierCharge = 0;
   #unlist: (() => void) | undefined;
@@ -111,7 +111,6 @@ export class Execution {
       context.runtime,
       Admission.of(context, (ms) => this.budget.noteWait(ms)),
     );
-    this.#queuedMs = context.slowLog?.latencies.queuedMs() ?? 0;
     this.#scans = scans;
     this.budget = new Budget(context.runtime, pool);
     this.#context = context;
@@ -155,18 +154,16 @@ export class Execution {
     }
   }
 
-  /** Pays for the finished request's computation, and reports its latency. */
+  /** Pays for the finished request's computation, and reports its costs. */
   finish(failed: boolean, error?: unknown): void {
     const { slowLog, engine } = this.#context;
     this.#unlist?.();
     this.#running?.end();
     const durationMs = this.budget.elapsedMs;
-    const path = this.#graphs[0]?.path;
+    const path = this.#path;
     if (path === undefined || this.#statements.length === 0) return;
     const { charge } = this;
     payComputation(this.#context, path, charge - this.#itemsCharge);
-    if (!failed)
-      slowLog?.latencies.note(this.writes ? 'write' : 'query', this.#queuedMs + durationMs, charge);
     if (slowLog === undefined || (slowLog.costs === undefined && !slowLog.wants(durationMs))) return;
     const terms = this.#graphs.flatMap(({ filters }) => filters);
     const itemsRead = this.#graphs.reduce((sum, { examined }) => sum + examined, 0);
@@ -252,10 +249,12 @@ export class Execution {
     const mayWrite = this.writes && !grant.isReadOnly;
     // A move waits for a request that starts over, so that one is not held.
     const isLong = this.#running === undefined;
-    if (mayWrite && context.forwarder?.isNeeded({ path, isLong }) && (await forward?.())) {
-      // The home has reported the request.
+    if (mayWrite && context.forwarder?.isNeeded({ path, isLong })) {
+      // The home reports the request, unless it does not answer.
+      [this.#statements, this.#path] = [statements, path];
+      const isForwarded = await forward?.();
       this.#statements = [];
-      return undefined;
+      if (isForwarded) return undefined;
     }
     if (mayWrite) this.#running ??= context.forwarder?.longRequests.begin(path);
     if (script === undefined && references.length > 0) await this.#attach(references, this.#open(grant));
@@ -276,6 +275,7 @@ export class Execution {
   #open({ path }: Grant): Graph {
     const graph = new Graph(this.#context.engine, path, this.budget, this.#scans, this.#steps);
     this.#graphs.push(graph);
+    this.#path = path;
     return graph;
   }
 

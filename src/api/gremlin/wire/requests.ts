@@ -1,10 +1,11 @@
 /** Decodes and runs one request, for a client of this region or of another. */
 import { assert } from '../../../base/index.ts';
 import type { Served } from '../../../engine/index.ts';
+import type { Ending } from '../../../monitor/index.ts';
 import type { Connection } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
-import { fail } from '../errors.ts';
+import { endingOf, fail } from '../errors.ts';
 import { Traversal } from '../language/syntax.ts';
 import { ValueMap } from '../language/values.ts';
 import type { Execution, Grant, Query } from '../traversal/execution.ts';
@@ -96,10 +97,19 @@ export function prepare(context: ApiContext, { budget }: Execution, request: Req
 
 export interface ForwardedTraversal extends Message, Pick<Connection, 'userAgent'> {
   readonly grant: Grant;
+  /** Absent from a region of cluster version 3, which takes the bare responses. */
+  readonly wantsOutcome?: true;
 }
 
 /** The encoded responses to one request. */
 export type Responses = (Uint8Array | string)[];
+
+export interface Outcome extends Ending {
+  readonly charge: number;
+}
+
+/** A home of cluster version 3 sends the bare responses. */
+export type Answer = Responses | { readonly responses: Responses; readonly outcome: Outcome };
 
 /** The home's side. The responses travel together, so they count as memory of the traversal. */
 export async function serveForwarded(
@@ -109,11 +119,11 @@ export async function serveForwarded(
 ): Promise<Served> {
   const { grant, userAgent } = message;
   const { body, format = TEXT_FORMAT } = unwrap(message);
-  const answer: Responses = [];
-  let hasFailed = false;
+  const responses: Responses = [];
+  let failure: Ending | undefined;
   const write = (response: Responses[number]): boolean => {
-    if (!hasFailed) execution.budget.reserveUntilClosed(response.length);
-    answer.push(response);
+    if (failure === undefined) execution.budget.reserveUntilClosed(response.length);
+    responses.push(response);
     return true;
   };
   const reply = new Reply(
@@ -130,11 +140,13 @@ export async function serveForwarded(
     await reply.stream(results, execution);
     execution.finish(false);
   } catch (error) {
-    hasFailed = true;
+    failure = endingOf(error);
     reply.fail(error);
     execution.finish(true, error);
   } finally {
     execution.budget.close();
   }
+  const outcome = { status: 200, ...failure, charge: execution.charge };
+  const answer: Answer = message.wantsOutcome ? { responses, outcome } : responses;
   return { answer, places: [{ path: grant.path }] };
 }

@@ -4,21 +4,23 @@ import { isWriteRegion } from '../../../account/index.ts';
 import { sameSecret } from '../../../base/index.ts';
 import type { ContainerPath } from '../../../engine/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
+import type { EndedRequest } from '../../../monitor/index.ts';
 import { type Connection, type ConnectionHandler, waitUntil } from '../../../runtime/index.ts';
 import type { ApiContext } from '../../protocol/index.ts';
 import { refusesStrictly } from '../../protocol/index.ts';
-import { fail } from '../errors.ts';
+import { endingOf, fail } from '../errors.ts';
 import { LIMITS } from '../limits.ts';
 import type { Execution, Grant } from '../traversal/execution.ts';
 import { Request } from './format.ts';
 import { Reply } from './reply.ts';
 import {
+  type Answer,
   BINARY_FORMAT,
   type ForwardedTraversal,
   GRAPHSON_3_FORMAT,
   type Message,
+  type Outcome,
   prepare,
-  type Responses,
   TEXT_FORMAT,
   unwrap,
 } from './requests.ts';
@@ -199,42 +201,75 @@ export class Session implements ConnectionHandler {
     reply.execution = execution;
     this.#running.add(execution);
     this.#hasSeenWriteRegion ||= this.#isWriteRegion;
+    const arrivalMs = this.#context.slowLog?.requests.arrivalMs();
+    let path: Grant['path'] | undefined;
+    let outcome: Outcome | undefined;
     try {
       if (undecoded !== undefined) reply.format.decode(undecoded, request);
       const query = prepare(this.#context, execution, request);
       const grant = this.#authorize(credentials);
-      const results = await execution.start(query, grant, () => this.#forward(message, grant, execution));
+      path = grant.path;
+      const results = await execution.start(query, grant, async () => {
+        outcome = await this.#forward(message, grant, execution);
+        return outcome !== undefined;
+      });
       if (results !== undefined) await reply.stream(results, execution);
       execution.finish(false);
     } catch (error) {
       reply.fail(error);
       execution.finish(true, error);
+      outcome = { ...endingOf(error), charge: execution.charge };
       const isRefused = error instanceof DatabaseError && error.code === 'WriteForbidden';
       this.#hasSteppedDown ||= isRefused && this.#hasSeenWriteRegion && !this.#isWriteRegion;
     } finally {
       execution.budget.close();
       this.#running.delete(execution);
     }
+    if (path !== undefined)
+      this.#context.slowLog?.requests.count(endedRequest(path, execution, outcome), arrivalMs);
     if (execution.isReplyLost) this.#connection.close();
     // The protocol cannot redirect. A client of a cluster's global name finds the new write region by
     // reconnecting.
     if (this.#hasSteppedDown && this.isIdle()) this.#connection.close();
   }
 
-  async #forward(message: Message, grant: Grant, execution: Execution): Promise<boolean> {
-    const sent: ForwardedTraversal = { grant, userAgent: this.#connection.userAgent, ...message };
-    const responses = await this.#context.forwarder?.send<Responses>(
+  /** Undefined if this region has become the home. */
+  async #forward(message: Message, grant: Grant, execution: Execution): Promise<Outcome | undefined> {
+    const sent: ForwardedTraversal = {
+      grant,
+      wantsOutcome: true,
+      userAgent: this.#connection.userAgent,
+      ...message,
+    };
+    const answer = await this.#context.forwarder?.send<Answer>(
       'gremlin',
       { path: grant.path, isLong: true },
       sent,
       { timeoutMs: execution.budget.timeoutMs - execution.budget.elapsedMs },
     );
-    if (!execution.isReplyLost) for (const response of responses ?? []) this.#connection.write(response);
-    return responses !== undefined;
+    if (answer === undefined) return undefined;
+    const { responses, outcome } = Array.isArray(answer)
+      ? { responses: answer, outcome: { status: 200, charge: 0 } }
+      : answer;
+    if (!execution.isReplyLost) for (const response of responses) this.#connection.write(response);
+    return outcome;
   }
 
   get #isWriteRegion(): boolean {
     const { account, region } = this.#context.engine;
     return isWriteRegion(account, region);
   }
+}
+
+/** Without an `outcome`, the request has succeeded in this region. */
+function endedRequest(path: Grant['path'], execution: Execution, outcome: Outcome | undefined): EndedRequest {
+  return {
+    database: path.database,
+    container: path.container,
+    operation: 'traversal',
+    kind: execution.writes ? 'write' : 'query',
+    status: execution.isReplyLost ? 503 : (outcome?.status ?? 200),
+    isOwnLimit: outcome?.isOwnLimit,
+    charge: outcome?.charge ?? execution.charge,
+  };
 }

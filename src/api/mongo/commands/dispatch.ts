@@ -56,7 +56,7 @@ import { READ_COMMANDS } from './reads.ts';
 import { RENAME_COMMANDS } from './rename.ts';
 import { REPLICA_STATUS_COMMANDS } from './replica-status.ts';
 import { SESSION_COMMANDS } from './sessions.ts';
-import { noteIfSlow } from './slow-report.ts';
+import { noteIfSlow, statisticsOf } from './slow-report.ts';
 import { checkStableApi } from './stable-api.ts';
 import { checkStrict } from './strict.ts';
 import { bucketCommandOf } from './time-series-buckets.ts';
@@ -150,7 +150,7 @@ export async function dispatch(
     if (spreading !== undefined) await spreading;
     noteIfSlow(operation, reply);
     if (opid !== 0) noteInProfile(operation, reply);
-    client.lastRequest = { name, charge: operation.charge, durationMs: services.runtime.nowMs() - startedMs };
+    client.lastRequest = statisticsOf(operation, reply);
     reply.set('ok', OK);
     // A command that touched no data must not move a causally consistent session to this region.
     if (operation.charge === 0 && isSecondary(services)) return reply;
@@ -167,6 +167,7 @@ export async function dispatch(
     const isLateRead = running !== undefined && isEngineError(error, 'RequestTimeout') && mayRepeat(running);
     const failure = isLateRead ? new MongoError('HostUnreachable', 'A shard did not answer in time') : error;
     const reply = errorReply(failure, services, body);
+    if (running !== undefined) client.lastRequest = statisticsOf(running, reply);
     if (running !== undefined && opid !== 0) noteInProfile(running, reply);
     return reply;
   } finally {

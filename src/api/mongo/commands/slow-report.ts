@@ -12,6 +12,7 @@ import { CODES, type Doc, fromItemText, isDoc, keyOf, MongoError, type Value } f
 import { fieldPaths } from '../catalog/field-paths.ts';
 import { covers } from '../catalog/index-definition.ts';
 import { isSorted } from '../catalog/sorted-definition.ts';
+import type { RequestStatistics } from '../client.ts';
 import { toMongoError } from '../error-reply.ts';
 import { compileFilter } from '../match/index.ts';
 import type { Operation } from '../operation.ts';
@@ -31,7 +32,28 @@ const INDEX_FIELDS_MAX = 8;
 /** The protocol has no field for a trace's context, so clients put it into the command's comment. */
 const TRACEPARENT = /\b00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}\b/;
 
-/** Counts the command's latency, and logs it if it was slow. `reply` is undefined if the command failed. */
+export const isQuery = (name: string): boolean => QUERIES.has(name);
+export const isOnDocuments = (name: string): boolean => REPORTED.has(name);
+
+export function firstErrorOf(reply: Doc): RequestStatistics['error'] {
+  const errors = reply.get('writeErrors');
+  const error = reply.has('code')
+    ? reply
+    : Array.isArray(errors)
+      ? errors[0]
+      : reply.get('writeConcernError');
+  return isDoc(error) ? { code: Number(error.get('code')), message: String(error.get('errmsg')) } : undefined;
+}
+
+export function statisticsOf(operation: Operation, reply: Doc): RequestStatistics {
+  const { name, charge, services, startedMs } = operation;
+  const { work, isAwaiting } = operation.continued ?? operation;
+  const isByKey = name === 'find' && work.queries[0]?.plan?.key !== undefined;
+  const durationMs = services.runtime.nowMs() - startedMs;
+  return { name, charge, durationMs, error: firstErrorOf(reply), isByKey, isAwaiting };
+}
+
+/** Counts the command's costs, and logs it if it was slow. `reply` is undefined if the command failed. */
 export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?: unknown): void {
   const { slowLog, runtime } = operation.services;
   const durationMs = runtime.monotonicMs() - operation.arrivedMs;
@@ -40,10 +62,6 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
   if (isAwaiting) return;
   const { decided } = operation;
   if (decided !== undefined) slowLog.noteDecided('mongo', decided.path, decided.region, decided.reason);
-  const isByKey = operation.name === 'find' && work.queries[0]?.plan?.key !== undefined;
-  const kind = isByKey ? 'read' : QUERIES.has(operation.name) ? 'query' : 'write';
-  if (reply !== undefined && !reply.has('writeErrors'))
-    slowLog.latencies.note(kind, operation.queuedMs + durationMs, operation.charge);
   if (slowLog.costs === undefined && !slowLog.wants(durationMs)) return;
   const { queries, examined } = work;
   const container = body.get(name);

@@ -15,6 +15,7 @@ import { type Doc, decodeDocument, doc, firstName, MongoError, toNumber } from '
 import { firstPath, mayWriteMany, namedPath, writtenPath } from '../catalog/written-path.ts';
 import type { Client } from '../client.ts';
 import { dispatch, isSecondary, isSignedIn } from '../commands/dispatch.ts';
+import { noteIfSlow } from '../commands/slow-report.ts';
 import { errorReply, isEngineError, toMongoError } from '../error-reply.ts';
 import { type ForwardedTransaction, Operation, type Services, TIMEOUT_MS_DEFAULT } from '../operation.ts';
 import { noteInProfile } from '../profiler/profile-entries.ts';
@@ -86,7 +87,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
   const { watermarks } = services;
   watermarks.hold(request);
   const isProfiled = services.activity.profiler.settingsOf(String(command.get('$db')))?.level;
-  const profiled = isProfiled ? new Operation(services, client, command) : undefined;
+  const operation = new Operation(services, client, command);
   return inTime(request, sending).then<Reply, Reply>(
     (answer) => {
       watermarks.release(request);
@@ -101,9 +102,9 @@ export function runInItsRegion(request: Request): Promise<Reply> {
         services.nextAttempts.note(session, txnNumber, answer.advice, services.runtime.nowMs());
       }
       const reply = replyOf(answer, client);
-      if (profiled !== undefined) {
-        profiled.charge = answer.lastRequest?.charge ?? 0;
-        noteInProfile(profiled, decodeDocument(answer.reply), answer.decidedIn);
+      if (isProfiled) {
+        operation.charge = answer.lastRequest?.charge ?? 0;
+        noteInProfile(operation, decodeDocument(answer.reply), answer.decidedIn);
       }
       // The command may have created its collection.
       return services.nodes.spreadCatalog()?.then(() => reply) ?? reply;
@@ -113,6 +114,7 @@ export function runInItsRegion(request: Request): Promise<Reply> {
       // The home recognizes a second attempt of a command that has a number.
       const isRetryable = command.has('txnNumber') && isEngineError(error, 'RequestTimeout');
       const failure = isRetryable ? new MongoError('HostUnreachable', (error as Error).message) : error;
+      noteIfSlow(operation, undefined, failure);
       return errorReply(failure, services, command);
     },
   );

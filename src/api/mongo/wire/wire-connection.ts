@@ -8,6 +8,7 @@ import { runCommand } from '../nodes/relay.ts';
 import type { Reply, Request } from '../nodes/relayed-command.ts';
 import type { Services } from '../operation.ts';
 import { readCommandInTurns } from './command-reader.ts';
+import { counted } from './counted-command.ts';
 import { runUnderFaults } from './faulty-command.ts';
 import {
   type Frame,
@@ -230,10 +231,11 @@ export class WireConnection implements ConnectionHandler {
 
   #runCommand(request: Request): Promise<Reply> {
     const { faults } = this.#services;
-    if (!faults?.isActive) return runCommand(request);
-    return runUnderFaults(faults, request, () => {
+    const loseReply = (): void => {
       this.#isReplyLost = true;
-    });
+    };
+    const run = () => (faults?.isActive ? runUnderFaults(faults, request, loseReply) : runCommand(request));
+    return counted(request, run, () => this.#isReplyLost);
   }
 
   #nextFrame(): Frame | undefined {

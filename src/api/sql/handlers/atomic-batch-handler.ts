@@ -8,7 +8,7 @@ import { parsePartitionKeyHeader, samePartitionKey } from '../../../resource/ind
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { clientOf } from '../../protocol/index.ts';
 import { type BatchOperation, optionsOf, parseBatch } from '../http/batch-body.ts';
-import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
+import { noteFailures, resultsBody } from '../http/batch-results.ts';
 import type { Exchange } from '../http/exchange.ts';
 import {
   addContext,
@@ -59,7 +59,7 @@ export async function handleAtomicBatch(exchange: Exchange): Promise<HttpRespons
   if (isMinimal(request)) batch.isMinimal = true;
   markIfDecided(exchange, batch, batch.operations);
   const answer = await service.engine.items.batch(batch);
-  exchange.failedStatuses = failedStatusesOf(answer.results);
+  noteFailures(exchange, answer.results);
   const body = resultsBody(request, operations, withOverflowLast(answer.results));
   const headers = dataHeaders(exchange, answer);
   const isMixed =

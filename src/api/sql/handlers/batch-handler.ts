@@ -11,7 +11,7 @@ import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, HttpResponse } from '../../../runtime/index.ts';
 import { clientOf } from '../../protocol/index.ts';
 import { type BatchOperation, parseBatch } from '../http/batch-body.ts';
-import { failedStatusesOf, resultsBody } from '../http/batch-results.ts';
+import { noteFailures, resultsBody } from '../http/batch-results.ts';
 import { isBriefOutage, retriedAs } from '../http/brief-outages.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { demandRangeWriteRole, isRangeWriter } from '../http/range-writers.ts';
@@ -98,7 +98,7 @@ function bulkResponse(
     throw only.error;
   const results = outcomes.map(resultOf);
   exchange.batch = operations;
-  exchange.failedStatuses = failedStatusesOf(results);
+  noteFailures(exchange, results);
   const body = resultsBody(exchange.request, operations, results);
   const heads = new Map<string, ResultHead>();
   const tokens = new Set<string>();

@@ -3,6 +3,7 @@ import { refusalCharge } from '../../../engine/index.ts';
 import type { HttpRequest } from '../../../runtime/index.ts';
 import { encodeResults, isHybridRow, type ResultRow } from '../encodings/hybrid-row.ts';
 import type { BatchOperation } from './batch-body.ts';
+import type { Exchange } from './exchange.ts';
 import { joinText } from './feed.ts';
 import { isMinimal } from './request-headers.ts';
 
@@ -49,9 +50,12 @@ function jsonList(rows: readonly ResultRow[]): Buffer {
 }
 
 /** The statuses of the operations that have failed by themselves. */
-export function failedStatusesOf(results: readonly BatchOperationResult[]): number[] {
+export function noteFailures(exchange: Exchange, results: readonly BatchOperationResult[]): void {
   const statuses: number[] = [];
-  for (const result of results)
-    if (typeof result === 'object' && 'error' in result) statuses.push(result.error.kind.status);
-  return statuses;
+  for (const result of results) {
+    if (typeof result !== 'object' || !('error' in result)) continue;
+    statuses.push(result.error.kind.status);
+    exchange.failure ??= result.error;
+  }
+  exchange.failedStatuses = statuses;
 }

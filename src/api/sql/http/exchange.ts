@@ -39,8 +39,6 @@ export interface Exchange {
   readonly activityId: string;
   /** When the request arrived, on the monotonic clock. */
   readonly startedMs: number;
-  /** How long it had waited in its socket by then. */
-  readonly queuedMs?: number | undefined;
   /** Handlers set these for the report of a slow operation. */
   query?: QuerySpec | undefined;
   itemsRead?: number | undefined;
@@ -49,6 +47,10 @@ export interface Exchange {
   /** Of a bulk request: its operations. Of any batch: the statuses of those that failed. */
   batch?: readonly BatchOperation[];
   failedStatuses?: readonly number[];
+  /** The error of the request, or of its first operation that failed. */
+  failure?: unknown;
+  /** Of `POST /_statements`. */
+  statement?: Statement;
   /** Why one region decides the write, and the region that has. A home decides without a reason. */
   reasonToDecide?: string | undefined;
   decidedIn?: string | undefined;

@@ -1,8 +1,14 @@
-/** Reports a slow request on items. */
+/** Reports a request on items: to the counter, the cost report, the log of slow operations and the trace. */
 
 import { WeightedCache } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
-import type { LatencyKind, OperationReport, RunningFacts } from '../../../monitor/index.ts';
+import {
+  type DescribedResponse,
+  isOwnLimit,
+  type OperationReport,
+  type RequestKind,
+  type RunningFacts,
+} from '../../../monitor/index.ts';
 import type { HttpResponse } from '../../../runtime/index.ts';
 import { type QuerySpec, queryShape } from '../../../sql/index.ts';
 import { outcomeOfStatus, policyAdditions, withShortLists } from '../../protocol/index.ts';
@@ -12,7 +18,8 @@ import { keysOf, operationOf, placeOf } from './request-subject.ts';
 
 /** The largest query that gets index suggestions: planning a longer one would block other clients. */
 const ADVISED_BYTES_MAX = 64 * 1024;
-const LATENCY_KINDS: Readonly<Record<string, LatencyKind>> = {
+/** The operations that the latency SLA covers. */
+const TIMED_KINDS: Readonly<Record<string, RequestKind>> = {
   read: 'read',
   query: 'query',
   list: 'query',
@@ -21,6 +28,11 @@ const LATENCY_KINDS: Readonly<Record<string, LatencyKind>> = {
   replace: 'write',
   patch: 'write',
   delete: 'write',
+};
+/** The operations that have another name in the metrics. */
+const METRIC_NAMES: Readonly<Record<string, string>> = {
+  'change feed': 'changes',
+  'delete partition key': 'deletePartitionKey',
 };
 const CHARGE_HEADER = 'x-ms-request-charge';
 /** By the query's text. */
@@ -31,7 +43,32 @@ function numberIn({ headers }: HttpResponse, name: string): number {
   return place < 0 ? 0 : Number(headers[place + 1]);
 }
 
-/** Counts the request's latency and costs, lists it if it is slow, and traces it. Returns the response. */
+/** 400/1004 only tells the client to follow a query plan. */
+function asksForPlan(response: HttpResponse): boolean {
+  return response.status === 400 && numberIn(response, 'x-ms-substatus') === 1004;
+}
+
+/** Describes a request on items for the counter. A batch counts by its first operation that failed. */
+export function described(exchange: Exchange, response: HttpResponse): DescribedResponse {
+  const { route, statement, failure, failedStatuses, isReplyLost } = exchange;
+  const name = statement === undefined ? operationOf(exchange) : 'statement';
+  if (name === undefined || asksForPlan(response)) return response;
+  const { database, container } = statement ?? route;
+  const isRead = name === 'change feed' || statement?.isReadOnly || statement?.transfer?.action === 'read';
+  const ended = {
+    database,
+    container,
+    operation: METRIC_NAMES[name] ?? name,
+    kind: TIMED_KINDS[name] ?? (isRead ? 'query' : 'write'),
+    status: (isReplyLost ? undefined : failedStatuses?.[0]) ?? response.status,
+    isOwnLimit: isOwnLimit(failure),
+    charge: numberIn(response, CHARGE_HEADER),
+    isUntimed: TIMED_KINDS[name] === undefined,
+  };
+  return { ...response, ended };
+}
+
+/** Counts the request's costs, lists it if it is slow, and traces it. Returns the response. */
 export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResponse {
   const { slowLog, runtime } = exchange.service;
   const durationMs = runtime.monotonicMs() - exchange.startedMs;
@@ -39,9 +76,6 @@ export function noteIfSlow(exchange: Exchange, response: HttpResponse): HttpResp
   const operation = operationOf(exchange);
   const { decidedIn, reasonToDecide } = exchange;
   if (decidedIn !== undefined) slowLog.noteDecided('nosql', placeOf(exchange), decidedIn, reasonToDecide);
-  const kind = response.status < 400 ? LATENCY_KINDS[operation ?? ''] : undefined;
-  if (kind !== undefined)
-    slowLog.latencies.note(kind, (exchange.queuedMs ?? 0) + durationMs, numberIn(response, CHARGE_HEADER));
   if (slowLog.costs !== undefined && operation !== undefined) noteCosts(exchange, operation, response);
   if (!slowLog.wants(durationMs)) return response;
   const { headers, method } = exchange.request;
@@ -65,8 +99,7 @@ export function listedAsRunning<T>(exchange: Exchange, spec: QuerySpec, page: Pr
 
 function noteCosts(exchange: Exchange, operation: string, response: HttpResponse): void {
   const { slowLog, engine } = exchange.service;
-  // 400/1004 only tells the client to follow a query plan.
-  if (response.status === 400 && numberIn(response, 'x-ms-substatus') === 1004) return;
+  if (asksForPlan(response)) return;
   slowLog?.costs?.note((isAdvised) => reportOf(exchange, operation, response, isAdvised), {
     outcome: outcomeOfStatus(exchange.failedStatuses?.[0] ?? response.status),
     furtherOutcomes: exchange.failedStatuses?.slice(1).map(outcomeOfStatus),

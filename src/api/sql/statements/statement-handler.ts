@@ -44,6 +44,7 @@ export async function handleStatement(exchange: Exchange): Promise<HttpResponse>
   try {
     const bytes = unpackedBody(request, isReadOnly);
     const statement = readStatement(route.id, bytes, isReadOnly);
+    exchange.statement = statement;
     const { action, rows } = statement.transfer ?? {};
     if (bytes.length > USUAL_BYTES_MAX && (action !== 'write' || rows?.length !== 1)) throw tooLarge();
     beforeCopying(bytes.length);
