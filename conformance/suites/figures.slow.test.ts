@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { countersOf } from '../fixtures/counters.ts';
-import { processLayouts } from '../harness/deployment.ts';
+import { IS_CLUSTER, processLayouts } from '../harness/deployment.ts';
 import { runCommand } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
@@ -139,6 +139,17 @@ describe.each(processLayouts('--isolation none', '--isolation process --workers 
     expect(account.summary.requestUnits).toBeCloseTo(totals.requestUnits, 0);
     expect(await metric('request_units_total')).toBeCloseTo(totals.requestUnits, 0);
   });
+
+  test('each process has its CPU and memory, and each region its disk', async () => {
+    const latest = async () => {
+      const { lines } = (await get('/slas?minutes=1')).resources;
+      const measured = (figure) => lines[figure].filter(({ values }) => values.some((value) => value > 0));
+      const inRegions = new Set(measured('diskBytes').map(({ region }) => region));
+      return [measured('cpuPercent').length, measured('memoryBytes').length, [...inRegions].sort()];
+    };
+    const processes = IS_CLUSTER ? expect.toSatisfy((count) => count >= 2) : how.includes('workers') ? 4 : 1;
+    await expect.poll(latest, PATIENTLY).toEqual([processes, processes, ['A', 'B']]);
+  }, 40_000);
 
   test('injected errors count as the clients saw them', async () => {
     const effects = { unavailable: 'failed', timeout: 'failed', throttle: 'throttled' };

@@ -58,7 +58,7 @@ describe('with --rate-limit', () => {
     const page = await (await fetch(`${server.management}/metrics`)).text();
     expect(page).toContain('orrery_alert_firing{rule="hot"} 1');
     expect(page).toContain('orrery_sla_throughput_ratio{region="A"} 1');
-    expect(page).toContain('orrery_request_duration_seconds_bucket{region="A",operation="read",le="0.01"}');
+    expect(page).toContain('orrery_request_duration_seconds_bucket{region="A",operation="create",le="0.01"}');
     await manage('/alerts/hot', 'PUT', { ...rule, enabled: false });
     await eventually(() => received).toEqual(['hot Fired', 'hot Resolved']);
   });

@@ -4,6 +4,7 @@ import { formatBytes, formatNumber } from '../ui/format.ts';
 import { Badge, Card, Empty, Heading, Loaded, Select, Table } from '../ui/parts.tsx';
 import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { Chart, type Mark } from './chart.tsx';
+import { Resources } from './resources.tsx';
 import type { Figures, History, Slas } from './slas.ts';
 import { Staleness } from './staleness.tsx';
 import { Traffic, useFailovers } from './traffic.tsx';
@@ -79,7 +80,10 @@ export function MetricsPage({ topology, overview }: { topology: Topology; overvi
   const historyOf = (slas: Slas) => (region ? slas.regions.find(isShown) : slas.account);
   return (
     <>
-      <Heading title="Metrics" text="The load, and the four service levels against their targets.">
+      <Heading
+        title="Metrics"
+        text="The load, the four service levels against their targets, and the resources in use."
+      >
         <Select
           label="Region"
           value={region}
@@ -109,6 +113,7 @@ export function MetricsPage({ topology, overview }: { topology: Topology; overvi
                 />
               ))}
             </div>
+            <Resources resources={slas.resources} region={region} marks={marks} />
             <Staleness
               links={slas.staleness.filter(({ source }) => isShown({ region: source }))}
               regions={slas.regions.map((one) => one.region)}

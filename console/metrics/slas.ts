@@ -15,6 +15,12 @@ export interface LinkStaleness {
   curve: { ms: number; probability: number }[];
 }
 
+export interface ResourceLine {
+  region: string | null;
+  node: string | null;
+  values: (number | null)[];
+}
+
 /** `GET /slas`. */
 export interface Slas {
   stepSeconds: number;
@@ -23,6 +29,10 @@ export interface Slas {
   /** Of the region and container that the request names. A status from 400 on is a figure too. */
   load: History;
   regions: (History & { region: string })[];
+  resources: {
+    times: number[];
+    lines: Record<'cpuPercent' | 'memoryBytes' | 'diskBytes' | 'freeBytes', ResourceLine[]>;
+  };
   staleness: LinkStaleness[];
   partitions: (ContainerName & {
     region: string;

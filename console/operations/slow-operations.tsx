@@ -19,6 +19,7 @@ interface Operation extends ContainerName {
   itemsRead: number | null;
   itemsReturned: number;
   failed: boolean;
+  cancelled?: boolean;
   suggestedIndexes: string[];
 }
 
@@ -119,7 +120,7 @@ function Entry({ row }: { row: Row }) {
           <Badge tone="info">
             {API_NAMES[api]} {row.operation}
           </Badge>
-          {row.failed && <Badge tone="bad">Failed</Badge>}
+          {row.failed && <Badge tone="bad">{row.cancelled ? 'Cancelled' : 'Failed'}</Badge>}
           {count > 1 && <Badge tone="warn">{count} times</Badge>}
           <a href={href('data', { database, container })}>
             {[database, container].filter(Boolean).join(' / ')}

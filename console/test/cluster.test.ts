@@ -5,7 +5,7 @@ import { WELL_KNOWN_KEY } from '../../src/config/index.ts';
 import { LAUNCH, ServerProcess } from '../../test/e2e/kit/server-process.ts';
 import { freeAddress } from '../../test/kit/ports.mjs';
 import { actionsOn } from './actions.ts';
-import { inspect, launchBrowser, openPage } from './browser.ts';
+import { inspect, inspectBothWidths, launchBrowser, openPage } from './browser.ts';
 
 test("a cluster's console shows nodes and shards, reaches the data, and manages the account", async () => {
   const root = mkdtempSync(`${tmpdir()}/orrery-console-`);
@@ -56,6 +56,9 @@ test("a cluster's console shows nodes and shards, reaches the data, and manages 
   await page.getByText('No events').waitFor();
   await page.getByRole('button', { name: 'Audit log' }).click();
   await page.getByText('gremlinDatabases/sky/graphs/stars').first().waitFor();
+  await page.getByRole('link', { name: 'Metrics' }).click();
+  await page.getByText(`A, ${address}`).first().waitFor();
+  await inspectBothWidths(page, 'cluster-metrics');
   await page.getByRole('link', { name: 'Admin' }).click();
   await page.getByRole('button', { name: 'Roles' }).click();
   await page.getByText('Cosmos DB Built-in Data Reader').first().waitFor();

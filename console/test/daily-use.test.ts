@@ -6,7 +6,7 @@ import { start } from '../../dist/cli/library.js';
 import type { Orrery } from '../../src/cli/library/types.d.ts';
 import { SqlClient } from '../../test/e2e/kit/sql-client.ts';
 import { actionsOn } from './actions.ts';
-import { inspect, launchBrowser, openPage, screenshot } from './browser.ts';
+import { inspect, inspectBothWidths, launchBrowser, openPage, screenshot } from './browser.ts';
 
 const problems: string[] = [];
 let server: Orrery;
@@ -146,9 +146,26 @@ test('a region is isolated by its own button, and the metrics show failures and 
   await visit('metrics', { ...ORDERS, minutes: '5' });
   await see('1 with 404');
   await see('Failover at');
-  await inspect(page, 'metrics-container');
+  await page.getByText(/in total · at least .* free/).waitFor({ timeout: 25_000 });
+  await see('North Europe');
+  await inspectBothWidths(page, 'metrics-container');
   await page.getByLabel('Container').selectOption('m/people');
   await page.getByText('1 with 404').waitFor({ state: 'detached' });
+}, 60_000);
+
+test('the metrics show the requests that a client has counted, and the map the lag behind a cut', async () => {
+  const docs = '/dbs/shop/colls/counted/docs';
+  await client.ask('POST', '/dbs/shop/colls', { body: { id: 'counted', partitionKey: { paths: ['/pk'] } } });
+  const add = (fault) => fetch(`${server.management}faults`, { method: 'POST', body: JSON.stringify(fault) });
+  await add({ kind: 'cut', from: 'West US', to: 'North Europe' });
+  await add({ kind: 'request', match: { container: 'counted' }, effect: 'unavailable', count: 3 });
+  for (let n = 0; n < 8; n++) await client.create(docs, `${n}`);
+  await visit('metrics', { database: 'shop', container: 'counted', minutes: '5' });
+  await see('of 8 · 3 with 503');
+  await visit('map');
+  await page.getByRole('row', { name: /North Europe – West US Cut [\d.]+ s/ }).waitFor();
+  await inspectBothWidths(page, 'lag');
+  await fetch(`${server.management}faults`, { method: 'DELETE' });
 });
 
 test('each API has a program in four languages', async () => {

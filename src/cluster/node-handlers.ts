@@ -60,7 +60,10 @@ export function nodeHandlers(node: Answering, parts: HandlerParts): Partial<Node
     metrics: (shard) => forVersion3(node.shards.get(shard)?.metrics()),
     silences: (shard) => leased(shard)?.region?.silences(),
     fill: (shard) => leased(shard)?.fill(),
-    takeCounts: () => slowLog.takeCounts(),
+    takeCounts: () => {
+      const use = options.shared.runtime.resourceUse?.(options.data);
+      return slowLog.takeCounts(use && { ...use, node: options.address });
+    },
     peerLagsMs: () => [...node.shards.keys()].map((shard) => leased(shard)?.region?.peerLagsMs() ?? {}),
     runningOperations: () => slowLog.running.list(),
     cancelOperation: (id) => slowLog.running.cancel(id),

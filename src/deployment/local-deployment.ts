@@ -283,7 +283,7 @@ export class LocalDeployment implements Deployment {
   }
 
   async takeCounts(region: string): Promise<ListenerCounts[]> {
-    return [this.#member(region).slowLog.takeCounts()];
+    return [this.#member(region).takeCounts()];
   }
 
   async close(): Promise<void> {

@@ -133,6 +133,7 @@ export {
   strictContextOf,
   strictRefusalOf,
 } from './strict-refusals.ts';
+export { Budget } from './throughput/budget.ts';
 export { isOverBudget } from './throughput/governor.ts';
 export type { PartitionLoad } from './throughput/partition-loads.ts';
 export type { ShareReading, ShareRequest } from './throughput/share-protocol.ts';

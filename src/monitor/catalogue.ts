@@ -15,11 +15,15 @@ export interface MetricDefinition {
   readonly description: string;
 }
 
+/** Azure Monitor's value for a dimension that does not apply. */
+export const EMPTY = '<empty>';
+
 const RESOURCE = ['DatabaseName', 'CollectionName'];
 const REQUEST = ['Region', ...RESOURCE, 'OperationType', 'StatusCode'];
 const RANGE = ['Region', ...RESOURCE, 'PartitionKeyRangeId'];
 const DISCARD = ['Region', ...RESOURCE, 'Cause'];
 const KIND = ['Region', 'OperationKind'];
+const NODE = ['Region', 'Node'];
 const PAIR = ['SourceRegion', 'TargetRegion'];
 
 function metric(
@@ -56,6 +60,10 @@ export const METRICS = {
   DataUsage: metric('size', 'Bytes', RANGE, 'Size of the items as JSON.'),
   DocumentCount: metric('size', 'Count', RANGE, 'Number of items.'),
   PhysicalPartitionCount: metric('size', 'Count', RESOURCE, 'Number of partition key ranges.'),
+  CpuUsage: metric('gauge', 'Percent', NODE, 'CPU time of a process, as a share of one core.'),
+  MemoryUsage: metric('gauge', 'Bytes', NODE, 'Resident memory of a process.'),
+  DiskUsage: metric('gauge', 'Bytes', NODE, 'Size of the files of a node, or of a region on one server.'),
+  DiskFree: metric('gauge', 'Bytes', NODE, 'Free space on the disk of those files.'),
 } as const;
 
 export type MetricName = keyof typeof METRICS;

@@ -80,7 +80,12 @@ export {
   unservedRequest,
 } from './requests/ended-request.ts';
 export { type DescribedResponse, RequestCounter } from './requests/request-counter.ts';
-export { CANCELLED_MESSAGE, type RunningFacts, type RunningOperation } from './running-operations.ts';
+export {
+  CANCELLED_MESSAGE,
+  isCancellation,
+  type RunningFacts,
+  type RunningOperation,
+} from './running-operations.ts';
 export { namesOf } from './sampler.ts';
 export { containerUsages, slaReport } from './sla-report.ts';
 export {

@@ -15,6 +15,7 @@ import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
 import { ReplicationLags } from './replication-lags.ts';
 import { RequestTotals } from './requests/request-totals.ts';
+import { ResourceSampler } from './resources.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
 import { type ListenerCounts, slowThresholdMs } from './slow-log.ts';
 
@@ -60,6 +61,7 @@ export class Monitor {
   readonly #readings = new Map<string, RegionReading>();
   /** Since the monitor opened. */
   readonly decided = new DecidedWrites();
+  readonly #resources = new ResourceSampler();
   readonly requests = new RequestTotals();
   #sampledState: AccountState;
   #sampledMs: number;
@@ -208,7 +210,10 @@ export class Monitor {
       this.#readings.set(reading.region, reading);
     }
     sampler.addLags(lags);
-    const samples = new Map([...sampler.finish(), ...this.backups.samples]);
+    const uses = answers.flatMap(([region, , ofProcesses]) =>
+      ofProcesses.flatMap(({ resources }) => (resources === undefined ? [] : [[region, resources] as const])),
+    );
+    const samples = new Map([...sampler.finish(), ...this.#resources.sample(uses), ...this.backups.samples]);
     this.#sampledState = state;
     await finishInTurns(this.history.add(samples, overdueWrites(this.readings), atMs), turn);
     await this.backups.addDefaultRule();

@@ -2,6 +2,8 @@ import type { RequestFacts } from './telemetry/telemetry.ts';
 
 /** What an API reports of one request. It names containers and properties, and never a value. */
 export interface OperationReport extends RequestFacts {
+  /** An operator has cancelled it. */
+  readonly cancelled?: boolean | undefined;
   /** The indexes that would let the request read fewer items, each in its API's own syntax. */
   readonly suggestedIndexes: readonly string[];
 }

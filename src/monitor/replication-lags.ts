@@ -5,7 +5,6 @@
  * cannot tell a lost write from a lost confirmation. The monitor reaches both, so it compares their vectors.
  */
 import { type AccountState, isProbeContainer, servingRegions } from '../account/index.ts';
-import type { Origin } from '../causality/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
 export interface Lag {
@@ -18,7 +17,7 @@ export interface Lag {
 export interface RangeProgress {
   readonly container: string;
   readonly pkRangeId: string;
-  readonly vector: readonly (readonly [Origin, number])[];
+  readonly vector: readonly (readonly [origin: number, count: number])[];
   /** The region's own newest writes that some other region has not confirmed, as runs, oldest first. */
   readonly unconfirmed?: readonly Lag[];
 }
@@ -82,7 +81,7 @@ export class ReplicationLags {
 
   #behind(
     state: AccountState,
-    writer: Origin,
+    writer: number,
     backlog: readonly RangeProgress[],
     held: ReadonlyMap<string, RangeProgress>,
   ): Omit<PairLag, 'region' | 'peer'> {

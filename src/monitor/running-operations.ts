@@ -23,6 +23,10 @@ export interface RunningEntry {
 export const CANCELLED_MESSAGE = 'An operator has cancelled the request.';
 const LISTED_MAX = 100;
 
+export function isCancellation(error: unknown): boolean {
+  return error instanceof Error && error.message === CANCELLED_MESSAGE;
+}
+
 /** The requests under way in the APIs that one process serves for a region. */
 export class RunningOperations {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'uuid'>;

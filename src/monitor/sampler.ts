@@ -1,8 +1,8 @@
-/** Turns the listeners' counts and the regions' cumulative counters into samples of the catalogue's metrics. */
+/** Turns the listeners' counts and the regions' cumulative counters into samples of the metrics. */
 import { type AccountState, rangesOf, servingRegions, userContainers } from '../account/index.ts';
 import type { HistogramSnapshot } from '../base/index.ts';
 import { type ContainerConsumption, DISCARD_CAUSES, type RegionUsage } from '../engine/index.ts';
-import type { MetricName } from './catalogue.ts';
+import { EMPTY, type MetricName } from './catalogue.ts';
 import type { Lag, PairLag, ProgressReading } from './replication-lags.ts';
 import { outcomeOf } from './requests/ended-request.ts';
 import type { RequestCounts, RequestRow } from './requests/request-counter.ts';
@@ -23,8 +23,6 @@ export interface RegionReading extends ProgressReading {
   }[];
 }
 
-/** Azure Monitor's value for a dimension that does not apply. */
-const EMPTY = '<empty>';
 /** Autoscale never falls below this share of its maximum. */
 const AUTOSCALE_FLOOR = 0.1;
 

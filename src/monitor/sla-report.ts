@@ -13,6 +13,7 @@ import {
   type TimeSpan,
 } from './history.ts';
 import type { Monitor } from './monitor.ts';
+import { resourceReport } from './resources.ts';
 import { namesOf } from './sampler.ts';
 import { aggregate, countUpTo, histogramSummary, percentile, type Summary } from './summary.ts';
 
@@ -62,6 +63,7 @@ export function slaReport(monitor: Monitor, lengthMs: number) {
     targets: targetsOf(state),
     account: figuresIn('*'),
     regions: state.regions.map(({ name }) => ({ region: name, ...figuresIn(name) })),
+    resources: resourceReport(history, span),
     staleness: stalenessOf(monitor, span),
     partitions: containers.flatMap(({ place, ranges }) =>
       ranges.map(({ id, ...usage }) => {

@@ -5,6 +5,7 @@ import type { CostApi } from './costs/cost-report.ts';
 import { type DecidedCount, DecidedWrites } from './decided-writes.ts';
 import { cut, NAME_LENGTH_MAX, type OperationReport, SHAPE_LENGTH_MAX } from './operation-report.ts';
 import { RequestCounter, type RequestCounts } from './requests/request-counter.ts';
+import type { NodeResources } from './resources.ts';
 import { RunningOperations } from './running-operations.ts';
 import { activeTelemetry } from './telemetry/active-telemetry.ts';
 import type { RequestFacts, TraceCarrier } from './telemetry/telemetry.ts';
@@ -18,6 +19,7 @@ export interface SlowOperation extends OperationReport {
 /** What one process has counted for a region since the monitor last asked. */
 export interface ListenerCounts extends RequestCounts {
   readonly decided?: readonly DecidedCount[];
+  readonly resources?: NodeResources | undefined;
 }
 
 export const SLOW_OPERATIONS_MAX = 500;
@@ -75,19 +77,20 @@ export class SlowLog {
     if (reason !== undefined) this.costs?.noteDecided(api, place, reason);
   }
 
-  takeCounts(): ListenerCounts {
-    return { ...this.requests.take(), decided: this.decided.take() };
+  takeCounts(resources?: NodeResources): ListenerCounts {
+    return { ...this.requests.take(), decided: this.decided.take(), resources };
   }
 
   isSlow(durationMs: number): boolean {
     return durationMs >= this.thresholdMs;
   }
 
-  add(durationMs: number, { errorCode: _, ...report }: OperationReport): void {
+  add(durationMs: number, { errorCode: _, cancelled, ...report }: OperationReport): void {
     if (this.#operations.length === SLOW_OPERATIONS_MAX) this.#operations.shift();
     this.#operations.push({
       time: Math.floor(this.#runtime.nowMs()),
       ...shortened(report),
+      ...(cancelled && report.failed && { cancelled }),
       durationMs: rounded(durationMs),
       suggestedIndexes: report.suggestedIndexes
         .slice(0, SUGGESTIONS_MAX)

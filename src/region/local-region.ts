@@ -13,7 +13,7 @@ import type {
 import { unservedSql } from '../api/sql/index.ts';
 import { SerialQueue } from '../base/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import { SlowLog } from '../monitor/index.ts';
+import { type ListenerCounts, SlowLog } from '../monitor/index.ts';
 import type { RegionApis } from './clients/region-apis.ts';
 import type { LocalRegionOptions } from './local-region-options.ts';
 import { damageReport, type RegionDamagedError, regionDamage } from './region-damage.ts';
@@ -143,6 +143,11 @@ export class LocalRegion {
   async load(load: ItemLoad): Promise<LoadOutcome | undefined> {
     const open = this.#opener.current;
     return open && this.isServing ? loadItems(open.engine, load) : undefined;
+  }
+
+  takeCounts(): ListenerCounts {
+    const { runtime, paths } = this.#options;
+    return this.slowLog.takeCounts(runtime.resourceUse?.(paths.root));
   }
 
   metrics(): RegionMetrics | undefined {

@@ -116,7 +116,7 @@ export {
   compileWasm,
   type WasmModule,
 } from './process/wasm.ts';
-export { type Cancel, type JobThread, type Runtime, sleep } from './runtime.ts';
+export { type Cancel, type JobThread, type ResourceUse, type Runtime, sleep } from './runtime.ts';
 export type { CertificateWithKey } from './tls/certificates.ts';
 export { createClusterCertificate } from './tls/cluster-certificates.ts';
 export {

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { SLICES, soon } from './clock/immediates.ts';
 import { loopBusyMs } from './clock/loop-watch.ts';
 import { POOLED_COMPRESSION } from './process/compression.ts';
+import { resourceUse } from './process/resource-use.ts';
 import type { Cancel, Runtime } from './runtime.ts';
 
 /** setTimeout treats any longer delay as 1 ms. */
@@ -30,6 +31,7 @@ export function createNodeRuntime(): Runtime {
     after,
     slices: SLICES,
     busyMs: loopBusyMs,
+    resourceUse,
     compression: POOLED_COMPRESSION,
     soon,
   };

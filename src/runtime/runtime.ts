@@ -25,6 +25,8 @@ export interface Runtime {
   readonly slices?: SliceQueue | undefined;
   /** An estimate of how long other work has kept the process from reading the input that it handles now. */
   busyMs?(): number;
+  /** Never waits: the figures of the disk are those that it has last measured in the background. */
+  readonly resourceUse?: ((folder: string) => ResourceUse) | undefined;
   /** Compresses on other threads. Without it, callers use `BLOCKING_COMPRESSION`. */
   readonly compression?: Compression | undefined;
   /** Without it, jobs run on the event loop: see `runJob`. */
@@ -46,4 +48,13 @@ export interface JobThread {
 /** Resolves no sooner than `delayMs` from now. */
 export function sleep(runtime: Runtime, delayMs: number): Promise<void> {
   return new Promise((resolve) => runtime.after(delayMs, resolve));
+}
+
+/** What this process has used, and what a folder takes and has left on its disk. */
+export interface ResourceUse {
+  readonly cpuMs: number;
+  readonly uptimeMs: number;
+  readonly residentBytes: number;
+  readonly diskBytes?: number;
+  readonly freeBytes?: number | undefined;
 }

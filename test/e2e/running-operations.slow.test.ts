@@ -17,7 +17,14 @@ const running = async () => (await (await fetch(`${management}running`)).json())
 const cancel = async (id) => (await fetch(`${management}running/${id}`, { method: 'DELETE' })).status;
 
 beforeAll(async () => {
-  server = new ServerProcess(['--ephemeral', '--port=0', '--regions=One', '--workers=2', '--json']);
+  server = new ServerProcess([
+    '--ephemeral',
+    '--port=0',
+    '--regions=One',
+    '--workers=2',
+    '--slow-ms=0',
+    '--json',
+  ]);
   const ready = JSON.parse(await server.firstLine());
   [client, management] = [new SqlClient(ready.endpoint), ready.management];
   await client.makeContainer('d', 'c');
@@ -84,6 +91,22 @@ test.each([
   expect(seen[0].shape).not.toContain('777');
   expect(await running()).toEqual([]);
   expect(await cancel(seen[0].id)).toBe(404);
+  const { operations } = await (await fetch(`${management}slow`)).json();
+  expect(operations.find((one) => one.api === api && one.failed)).toMatchObject({ cancelled: true });
+});
+
+test('a stored procedure is listed as not cancellable', async () => {
+  const body = 'function () { for (let n = 0; n < 3e6; n++); }';
+  await client.ask('POST', '/dbs/d/colls/c/sprocs', { body: { id: 'spin', body } });
+  let seen: { id: string } | undefined;
+  const calling = (async () => {
+    while (seen === undefined)
+      await client.ask('POST', '/dbs/d/colls/c/sprocs/spin', { headers: keyHeader('p'), body: [] });
+  })();
+  while (seen === undefined) [seen] = await running();
+  await calling;
+  expect(seen).toMatchObject({ operation: 'execute', shape: 'POST sprocs/spin', cancellable: false });
+  expect(await running()).toEqual([]);
 });
 
 test('a CQL write is listed as not cancellable, and an attempt neither succeeds nor harms it', async () => {

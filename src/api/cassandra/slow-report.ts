@@ -13,7 +13,7 @@ const TOKENS_MAX = 2000;
 /** The shape of a longer statement is not computed: tokenizing it again would hold up other clients. */
 const SHAPED_LENGTH_MAX = 256 * 1024;
 
-/** Counts the costs of a request on a user's table, and logs it if slow. `result` is undefined if it failed. */
+/** Counts a request's costs, and logs a slow one. `result` is undefined if it failed. */
 export function noteIfSlow(
   request: Request,
   plans: readonly Plan[],
@@ -37,6 +37,7 @@ export function noteIfSlow(
     itemsRead: source.kind === 'select' ? request.examined : null,
     itemsReturned: result?.kind === 'rows' ? result.rows.length : 0,
     failed: result === undefined,
+    cancelled: request.isCancelled,
     errorCode: error === undefined ? undefined : ERROR_CODES[errorKindOf(error, source.kind !== 'select')],
     decidedIn,
     suggestedIndexes: suggestedIndex === undefined ? [] : [suggestedIndex],

@@ -5,7 +5,7 @@ const FILTERS = { region: 'Region', database: 'DatabaseName', container: 'Collec
 
 /**
  * Each point and the summary have `requests`, `requestUnits`, and a count for each status from 400 on. A
- * point's `seconds` are those that it covers: none before the first sample, and fewer in the running interval.
+ * point's `seconds` are those that it covers: none before the first sample, and fewer at the end.
  */
 export function loadReport({ history }: Monitor, query: URLSearchParams, lengthMs: number, stepMs: number) {
   const span = { ...history.last(lengthMs), stepMs };

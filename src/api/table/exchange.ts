@@ -25,6 +25,7 @@ export interface Meter {
   table?: string;
   /** The status of the request's error, or of the failed operation of a transaction. */
   failedStatus?: number;
+  failure?: unknown;
   /** Of a write. */
   partitionKey?: string;
   decidedIn?: string;

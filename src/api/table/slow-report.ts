@@ -2,6 +2,7 @@
 import {
   type EndedRequest,
   type Ending,
+  isCancellation,
   keepsMost,
   type OperationReport,
   scanByReads,
@@ -94,6 +95,7 @@ function reportOf(
     charge,
     itemsRead: examined,
     itemsReturned: returned,
+    cancelled: isCancellation(meter.failure),
     errorCode: meter.failedStatus,
     decidedIn: meter.decidedIn,
     suggestedIndexes,

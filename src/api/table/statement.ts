@@ -85,6 +85,9 @@ async function runFilter(context: ApiContext, statement: Statement): Promise<Sta
     Object.assign(meter, { charge, examined, returned: rows.length });
     const continuation = next && `${encodeToken(next.partitionKey)} ${encodeToken(next.rowKey)}`;
     return { rows, charge, continuation };
+  } catch (error) {
+    meter.failure = error;
+    throw error;
   } finally {
     const request = { method: 'GET', resource: 'entities', table: statement.container } as const;
     noteIfSlow(context, request, meter, meter.returned === undefined);

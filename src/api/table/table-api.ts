@@ -34,7 +34,6 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<Described
   const meter: Meter = { arrivedMs: context.runtime.monotonicMs(), charge: 0 };
   let exchange: Exchange | undefined;
   let response: HttpResponse;
-  let failure: unknown;
   let isReplyLost = false;
   try {
     const request = readRequest(http);
@@ -60,12 +59,12 @@ async function handle(context: ApiContext, http: HttpRequest): Promise<Described
     if (!isExpected(error)) context.onFault(error);
     response = errorResponse(error, requestId);
     meter.failedStatus = response.status;
-    failure = error;
+    meter.failure = error;
   }
   if (exchange !== undefined) noteIfSlow(context, exchange.request, meter, response.status >= 400);
   const status = isReplyLost ? 503 : (meter.failedStatus ?? response.status);
   const ended =
-    exchange && endedRequest(exchange.request, meter, { status, isOwnLimit: isOwnLimit(failure) });
+    exchange && endedRequest(exchange.request, meter, { status, isOwnLimit: isOwnLimit(meter.failure) });
   if (isReplyLost) return { ...droppedResponse(http), ended };
   const headers = [...response.headers, 'x-ms-request-id', requestId, 'x-ms-version', SERVICE_VERSION];
   headers.push('x-ms-request-charge', String(Math.round(meter.charge * 100) / 100));

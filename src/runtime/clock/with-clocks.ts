@@ -16,6 +16,7 @@ export function withClocks(
     uuid: () => base.uuid(),
     soon: (task) => base.soon(task),
     busyMs: () => base.busyMs?.() ?? 0,
+    resourceUse: base.resourceUse,
     slices: base.slices,
     compression: base.compression,
     jobThread: base.jobThread,

@@ -1,6 +1,6 @@
 /** Forwarded writes of all five APIs, on the simulated clock. B is the home, and the clients are in C. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { Budget } from '../../../src/engine/throughput/budget.ts';
+import { Budget } from '../../../src/engine/index.ts';
 import { KEYS, openApiDeployment } from '../../kit/api-deployment.ts';
 import { CREATE_KEYSPACE, cqlRows, errorCodeOf, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';

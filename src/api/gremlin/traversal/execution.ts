@@ -177,6 +177,7 @@ export class Execution {
       itemsRead,
       itemsReturned: this.returned,
       failed,
+      cancelled: this.budget.isCancelled,
       errorCode: failed ? statusOfError(error) : undefined,
       suggestedIndexes: isSlow
         ? policyAdditions(engine.resources.missingIndexes(path, { kind: 'and', terms }))

@@ -75,6 +75,7 @@ export function noteIfSlow(operation: Operation, reply: Doc | undefined, error?:
     itemsRead: queries.length === 0 ? null : examined,
     itemsReturned: reply === undefined ? 0 : returnedCount(reply),
     failed: reply === undefined || reply.has('writeErrors'),
+    cancelled: operation.interruption.isRequested,
     errorCode: errorCodeOf(reply, error),
     decidedIn: decided?.region,
     suggestedIndexes: isSlow ? [...new Set(queries.flatMap(suggestedIndexes))] : [],

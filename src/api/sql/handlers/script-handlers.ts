@@ -25,6 +25,7 @@ import {
   resourceResponse,
   SCRIPT_LOG_HEADER,
 } from '../http/response.ts';
+import { listedAsExecuting } from '../http/slow-report.ts';
 import { readResponse } from './database-handlers.ts';
 import { markIfDecided } from './deciding.ts';
 import { metadataFeed } from './metadata-feed.ts';
@@ -121,7 +122,7 @@ function execute(exchange: Exchange): Reply {
   addContext(request, execution);
   addRequestId(exchange, execution);
   markIfDecided(exchange, execution, [{ kind: 'execute' }]);
-  return service.engine.scripts.execute(execution).then((answer) => {
+  return listedAsExecuting(exchange, service.engine.scripts.execute(execution)).then((answer) => {
     const headers = dataHeaders(exchange, answer);
     if (execution.isLogging) headers.push(SCRIPT_LOG_HEADER, headerText(answer.log));
     return { status: 200, headers, body: answer.body };

@@ -4,6 +4,7 @@ import { WeightedCache } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import {
   type DescribedResponse,
+  isCancellation,
   isOwnLimit,
   type OperationReport,
   type RequestKind,
@@ -97,6 +98,14 @@ export function listedAsRunning<T>(exchange: Exchange, spec: QuerySpec, page: Pr
   return exchange.service.slowLog?.running.page(exchange.startedMs, describe, page) ?? page;
 }
 
+/** Lists a stored procedure in `GET /running` until it ends. Its writes cannot stop halfway. */
+export function listedAsExecuting<T>(exchange: Exchange, execution: Promise<T>): Promise<T> {
+  const shape = `POST sprocs/${exchange.route.id}`;
+  const describe = (): RunningFacts => ({ api: 'sql', ...placeOf(exchange), operation: 'execute', shape });
+  const entry = { startedMs: exchange.startedMs, describe, cancel: undefined };
+  return execution.finally(exchange.service.slowLog?.running.begin(entry));
+}
+
 function noteCosts(exchange: Exchange, operation: string, response: HttpResponse): void {
   const { slowLog, engine } = exchange.service;
   if (asksForPlan(response)) return;
@@ -155,6 +164,7 @@ function reportOf(
     itemsRead: found ?? itemsRead ?? null,
     itemsReturned: found ?? numberIn(response, 'x-ms-item-count'),
     failed: response.status >= 400,
+    cancelled: isCancellation(exchange.failure),
     errorCode: response.status >= 400 ? response.status : undefined,
     decidedIn: exchange.decidedIn,
     suggestedIndexes: isAdvised ? policyAdditions(resources.missingIndexes(containerPath(route), query)) : [],
