@@ -58,6 +58,7 @@ test("a cluster's console shows nodes and shards, reaches the data, and manages 
   await page.getByText('gremlinDatabases/sky/graphs/stars').first().waitFor();
   await page.getByRole('link', { name: 'Metrics' }).click();
   await page.getByText(`A, ${address}`).first().waitFor();
+  await page.getByText(/^[1-9]\d* in this period/).waitFor();
   await inspectBothWidths(page, 'cluster-metrics');
   await page.getByRole('link', { name: 'Admin' }).click();
   await page.getByRole('button', { name: 'Roles' }).click();

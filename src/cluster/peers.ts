@@ -85,7 +85,10 @@ export interface NodeCalls {
   isReady(): boolean;
   /** Whether the shards that the node leads have applied this revision of the account. */
   hasRevision(revision: number): boolean;
-  /** A client's request, passed on `hops` times so far. */
+  /**
+   * A client's request, passed on `hops` times so far. Without `hops` it comes from the management listener,
+   * which counts no requests.
+   */
   request(call: {
     readonly api: 'sql' | 'table';
     readonly request: HttpRequest;

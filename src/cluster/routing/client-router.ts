@@ -18,7 +18,7 @@ import {
   staysOpen,
 } from '../../deployment/index.ts';
 import { DatabaseError } from '../../errors/index.ts';
-import { REFUSED_CONNECTION, type RequestCounter } from '../../monitor/index.ts';
+import { type DescribedResponse, REFUSED_CONNECTION, type RequestCounter } from '../../monitor/index.ts';
 import { type LocalRegion, type RegionApis, UNAVAILABLE } from '../../region/index.ts';
 import {
   type Channel,
@@ -200,9 +200,12 @@ export class ClientRouter {
   };
 
   /** A request that another node passes on. */
-  readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops = HOPS_MAX }) => {
-    const answer = await this.#attempt(api, request, hops);
+  readonly serveRequest: NodeHandlers['request'] = async ({ api, request, hops }) => {
+    const { counter } = this.#options;
+    const arrivalMs = counter.arrivalMs();
+    const answer: DescribedResponse | undefined = await this.#attempt(api, request, hops ?? HOPS_MAX);
     if (answer === undefined) return { ...(await this.#unavailable[api](request)), isUnserved: true };
+    if (hops === undefined) counter.count(answer.ended, arrivalMs);
     const { onSent, ...response } = answer;
     // The response is serialized before any other event runs, so it counts as sent by then.
     if (onSent !== undefined) this.#options.runtime.soon(onSent);
