@@ -42,7 +42,6 @@ const PENDING = [
   'apis/sql',
   'apis/table',
   'concepts/client-limits',
-  'operating/monitoring',
 ];
 
 const PAGES = globSync('{start,apis,concepts,operating}/*.md', { cwd: join(ROOT, 'docs') })
