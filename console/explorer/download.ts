@@ -1,5 +1,5 @@
 /** Saves items and query results as files. */
-import type { Format } from '../../src/cli/files/item-rows.ts';
+import type { Format } from '../../src/cli/files/findings.ts';
 import { ask } from '../ui/dialog.tsx';
 import { formatBytes, formatCount } from '../ui/format.ts';
 import { FILE_BYTES_MAX } from './upload/upload.ts';

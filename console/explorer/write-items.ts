@@ -2,7 +2,7 @@
 
 import { cqlRecord } from '../../src/cli/files/csv/cql-csv.ts';
 import { escapeFormula } from '../../src/cli/files/csv/csv-values.ts';
-import type { Format } from '../../src/cli/files/item-rows.ts';
+import type { Format } from '../../src/cli/files/findings.ts';
 import { cqlLines, csvText, jsonText, type Pages } from '../../src/cli/files/item-writer.ts';
 import { doubleText } from '../../src/cli/files/mongodump/bson-documents.ts';
 import { fieldsOf, isItem, jsonOf, parseItem } from '../api/json.ts';

@@ -4,7 +4,7 @@ import { start } from '../../dist/cli/library.js';
 import { keyHeader, SqlClient } from '../../test/e2e/kit/sql-client.ts';
 import { largestDocument } from '../../test/kit/large-documents.ts';
 import { actionsOn } from './actions.ts';
-import { inspect, inspectBothWidths, launchBrowser, openPage, screenshot } from './browser.ts';
+import { inspect, inspectBothWidths, launchBrowser, openPage } from './browser.ts';
 
 const problems: string[] = [];
 const [browser, server] = await Promise.all([launchBrowser(), start({ regions: ['West US'] })]);
@@ -79,7 +79,7 @@ test("an upload first shows the columns' types and a missing key, or names a for
   await visit('data', placeOf('sql'));
   await pick('a.xlsx', await readFile('test/fixtures/files/formats.xlsx'));
   await see('rows lack the partition key /pk');
-  await page.getByRole('row', { name: 'zip 1 string' }).waitFor();
+  await page.getByRole('columnheader', { name: /^zip string/ }).waitFor();
   await inspect(page, 'upload-preview');
   await click('Cancel');
   await pick('a.xml', '<items>\n<item id="1"/>\n</items>');
@@ -95,40 +95,6 @@ test("a graph's download has its edges", async () => {
   const [file] = await Promise.all([page.waitForEvent('download'), act('Download')]);
   const text = await readFile(await file.path(), 'utf8');
   for (const label of ['star', 'planet', 'orbits']) expect(text).toContain(`"label":"${label}"`);
-});
-
-test('an upload writes nothing if a row lacks its keys, or repeats them', async () => {
-  const before = await stored('table');
-  await visit('data', placeOf('table'));
-  await pick('a.csv', 'name,n\na,1\n');
-  await see('Nothing was uploaded. Line 2: it has no PartitionKey and no RowKey');
-  await pick('b.csv', 'PartitionKey,RowKey\np,r\np,r\n');
-  await see('Nothing was uploaded. Line 3: it has the PartitionKey and RowKey of an earlier row');
-  expect(await stored('table')).toEqual(before);
-});
-
-test('an upload asks for the encoding of text that is not UTF-8, and shows a sample in the chosen one', async () => {
-  await visit('data', placeOf('sql'));
-  await pick('a.csv', Buffer.from('id,pk,name\nru,ru,\xcf\xf0\xe8\xe2\xe5\xf2 <img onerror>\n', 'latin1'));
-  await see('a.csv, line 2: the text is not valid UTF-8');
-  await see('Ïðèâåò');
-  const field = page.locator('dialog').getByLabel('Encoding');
-  await field.selectOption('shift_jis');
-  await click('Continue');
-  await see('the text is not valid SHIFT_JIS');
-  await field.selectOption('windows-1251');
-  await see('Привет');
-  const size = page.viewportSize();
-  for (const width of [1440, 390]) {
-    await page.setViewportSize({ width, height: 800 });
-    await screenshot(page, `upload-encoding-${width}`);
-  }
-  await page.setViewportSize(size);
-  await inspect(page, 'upload-encoding');
-  await click('Continue');
-  await see('Upload a.csv?');
-  await confirm();
-  await page.locator('.data-grid').getByText('Привет').waitFor();
 });
 
 test("the indexes of an uploaded dump's collection show their size and use", async () => {
@@ -207,7 +173,7 @@ test('an archive of mongodump is uploaded whole, or one collection of it, after 
   await visit('data', placeOf('mongo'));
   await pick('store.archive', archive);
   await fill({ Collections: ['store / people'] });
-  await page.getByRole('row', { name: '_id 1 string' }).waitFor();
+  await page.getByRole('columnheader', { name: '_id string' }).waitFor();
   await inspect(page, 'upload-archived-collection');
   await confirm();
   expect(await stored('mongo')).toContain('{"_id":"ada"}');

@@ -28,12 +28,16 @@ interface Question<Name extends string> {
   isWide?: boolean;
   /** The page itself shows the outcome, so no notice reports it. */
   isSilent?: boolean;
+  /** While it is false, the user cannot confirm. */
+  canRun?: Store<boolean>;
   initial?: Record<Name, string>;
   fields?(values: Record<Name, string>): (Field<NoInfer<Name>> | false)[];
   run(values: Record<Name, string>, report: Report): Promise<unknown>;
 }
 
 const current = new Store<Question<string> | undefined>(undefined);
+
+const ALWAYS = new Store(true);
 
 /** Opens the dialog. It shows the action's progress, and keeps the input if the action fails. */
 export function ask<Name extends string>(question: Question<Name>): void {
@@ -55,9 +59,13 @@ function Form({ question }: { question: Question<string> }) {
   const [values, setValues] = useState(question.initial ?? {});
   const [{ progress, error }, setState] = useState<{ progress?: string; error?: Error }>({});
   const running = useRef<Promise<unknown> | undefined>(undefined);
+  const { canRun = ALWAYS } = question;
+  useStore(canRun);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const submit = async (event: Event) => {
     event.preventDefault();
+    // The Enter key that changes a field also submits, before the button is drawn as disabled.
+    if (!canRun.value) return;
     setState({ progress: 'Working…' });
     try {
       running.current = question.run(values, (text) => setState({ progress: text }));
@@ -105,13 +113,13 @@ function Form({ question }: { question: Question<string> }) {
           )}
         {question.details?.(values)}
         <Problem error={error} />
-        <div class="row">
+        <div class="row dialog-actions">
           <span class="grow">{progress && <Progress text={progress} />}</span>
           <Button onClick={() => dialog.current?.close()}>{progress ? 'Hide' : 'Cancel'}</Button>
           <button
             type="submit"
             class={question.isDestructive ? 'danger' : 'primary'}
-            disabled={progress !== undefined}
+            disabled={progress !== undefined || !canRun.value}
           >
             {question.action}
           </button>

@@ -173,11 +173,14 @@ function expand(options: readonly Option[]): Exclude<Option, string>[] {
   return options.map((option) => (typeof option === 'string' ? [option, option] : option));
 }
 
-export function Select({ label, value, options, onChange }: ChoiceProps) {
+/** `isBare`: its place explains the list, so only screen readers get the label. */
+export function Select({ label, value, options, onChange, isBare }: ChoiceProps & { isBare?: boolean }) {
   const id = useId();
   return (
     <div class="field">
-      <label for={id}>{label}</label>
+      <label for={id} class={isBare ? 'unseen' : undefined}>
+        {label}
+      </label>
       <select id={id} value={value} onChange={(event) => onChange(event.currentTarget.value)}>
         {expand(options).map(([name, text, isDisabled]) => (
           <option key={name} value={name} disabled={isDisabled}>

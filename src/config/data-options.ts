@@ -87,6 +87,11 @@ export const IMPORT_OPTIONS = {
     help: 'CSV: the decimal mark; detected unless given.',
   },
   text: { ...OPTIONAL, placeholder: 'COLUMN,…', help: 'CSV: columns that stay text.' },
+  types: {
+    ...OPTIONAL,
+    placeholder: 'COLUMN=TYPE,…',
+    help: 'CSV: text, number, boolean, json, or for MongoDB date; detected unless given.',
+  },
   formulaGuard: {
     ...SWITCH,
     default: true,

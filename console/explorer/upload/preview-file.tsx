@@ -5,7 +5,7 @@ import {
   isArchive,
 } from '../../../src/cli/files/mongodump/archive.ts';
 import { addIndexes, seriesOf } from '../../../src/cli/files/mongodump/collections.ts';
-import { EncodingError, type FileBytes, SheetChoiceError } from '../../../src/cli/files/text-file.ts';
+import type { FileBytes } from '../../../src/cli/files/text-file.ts';
 import type { Scope } from '../../api/items.ts';
 import { runStatement, transfer } from '../../api/sql.ts';
 import type { ContainerName } from '../../api/types.ts';
@@ -14,14 +14,15 @@ import { formatCount, formatNumber } from '../../ui/format.ts';
 import { type Option, Table } from '../../ui/parts.tsx';
 import type { Report } from '../../ui/tasks.tsx';
 import { showAsGraph } from '../open-source.ts';
-import { askForEncoding } from './encoding-question.tsx';
-import { type Answers, readItems, readRows, unpacked } from './read-items.tsx';
+import { PendingUpload } from './pending-upload.ts';
+import { PreviewGrid } from './preview-grid.tsx';
+import { type Rows, readRows, unpacked } from './read-items.ts';
 import { sendRows, upsertIn, upsertThrough } from './send-rows.ts';
 import type { Destination } from './upload.ts';
+import { REPLACES, UploadPreview } from './upload-preview.tsx';
 
-type Collection = ArchivedCollection & Awaited<ReturnType<typeof readRows>> & { name: string };
+type Collection = ArchivedCollection & Rows & { name: string };
 
-const REPLACES = 'Items with the same key are replaced.';
 const ALL = 'All, under their own names';
 
 export async function previewFile(
@@ -37,29 +38,7 @@ export async function previewFile(
     throw new Error(
       'This is no file of "mongodump --archive". Upload other files in the Items tab of a container.',
     );
-  await previewItems(bytes, scope, onEnd, report).catch((error) => {
-    const again = (answers: Answers, progress: Report) =>
-      previewItems(bytes, scope, onEnd, progress, answers);
-    if (error instanceof SheetChoiceError) return askForSheet(bytes, error, again);
-    if (!(error instanceof EncodingError) || error.example === undefined) throw error;
-    askForEncoding(bytes, error, (encoding, progress) => again({ encoding }, progress));
-  });
-}
-
-function askForSheet(
-  { path }: FileBytes,
-  { sheets }: SheetChoiceError,
-  read: (answers: Answers, report: Report) => Promise<void>,
-): void {
-  ask({
-    title: `Choose a sheet of ${path}`,
-    text: 'An upload reads one sheet.',
-    initial: { sheet: sheets[0] ?? '' },
-    fields: () => [{ name: 'sheet', label: 'Sheet', options: sheets }],
-    action: 'Continue',
-    isSilent: true,
-    run: ({ sheet }, report) => read({ sheet }, report),
-  });
+  await previewItems(bytes, scope, onEnd, report);
 }
 
 async function previewItems(
@@ -67,16 +46,15 @@ async function previewItems(
   scope: Scope,
   onEnd: Destination['onEnd'],
   report: Report,
-  answers?: Answers,
 ): Promise<void> {
-  const { api = scope.api, format, texts, notes, details } = await readItems(scope, bytes, report, answers);
+  const upload = await PendingUpload.open(bytes, scope, report);
   ask({
     title: `Upload ${bytes.path}?`,
-    text: `Read as ${format}, it has ${formatCount(texts.length, 'item')}. ${REPLACES}`,
-    notes,
-    details: () => details,
+    details: () => <UploadPreview upload={upload} />,
+    canRun: upload.isReady,
     action: 'Upload',
     async run(_values, progress) {
+      const { api = scope.api, texts } = upload.state.value.rows;
       await sendRows(upsertIn({ ...scope, api }), texts, progress).finally(onEnd);
       if (api !== scope.api) showAsGraph(scope, true);
     },
@@ -98,7 +76,8 @@ async function previewArchive(
       paths: [],
       keyFieldsOf: async () => ['_id'],
     };
-    const read = await readRows(one.bytes, report, reading).catch(naming(name));
+    const read = await readRows(one.bytes, report, reading);
+    if (read.problem) throw new Error(`Nothing was uploaded. ${name}: ${read.problem.message}`);
     notes.push(...read.notes.map((note) => `${name}: ${note}`));
     all.push({ ...one, ...read, name });
   }
@@ -118,7 +97,10 @@ async function previewArchive(
       choice: (fitting.find(({ database }) => database === open?.database) ?? fitting[0])?.name ?? ALL,
     },
     fields: () => [{ name: 'choice', label: 'Collections', options: [ALL, ...options] }],
-    details: ({ choice }) => chosenBy(choice)?.details ?? <Contents all={all} />,
+    details({ choice }) {
+      const chosen = chosenBy(choice);
+      return chosen ? <PreviewGrid rows={chosen} /> : <Contents all={all} />;
+    },
     action: 'Upload',
     async run({ choice }, progress) {
       const chosen = chosenBy(choice);

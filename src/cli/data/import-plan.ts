@@ -2,6 +2,7 @@
 import type { JsonObject } from '../../base/index.ts';
 import type { IMPORT_OPTIONS } from '../../config/index.ts';
 import { splitPath } from '../../resource/index.ts';
+import { parseColumnTypes } from '../files/csv/column-types.ts';
 import type { OtherApi } from '../files/item-ids.ts';
 import { type ItemFile, openItems, type ReadOptions } from '../files/item-rows.ts';
 import { isBson } from '../files/mongodump/bson-documents.ts';
@@ -73,6 +74,7 @@ export async function planImport(
   const file = await openItems(bytes, {
     ...values,
     ...reading,
+    types: values.types === undefined ? undefined : parseColumnTypes(values.types),
     api: found.api,
     // Any NoSQL container can serve as a graph.
     otherApis: (values.api ?? found.api) !== undefined ? [] : mayBeMongo ? ['gremlin', 'mongo'] : ['gremlin'],

@@ -5,6 +5,7 @@ import { Readable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 import * as fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
+import { parseColumnTypes } from '../files/csv/column-types.ts';
 import { openText } from '../files/item-rows.ts';
 import { jsonValues, rowsOfPage } from '../files/json-values.ts';
 import { bytesInMemory, TextFile } from '../files/text-file.ts';
@@ -330,4 +331,45 @@ test("Cassandra's CSV may come from a spreadsheet, but not with its numbers for 
     3,
   ]);
   expect(read('csv', '1, Bo,\n', options)).toEqual([{ id: '1', name: ' Bo', day: null }]);
+});
+
+const typed = (list, options = {}) => ({ types: parseColumnTypes(list), ...options });
+
+test.each([
+  [
+    'number',
+    ',',
+    ['007', '"1.5"', '"1,5"', '-0012.50', '+3', '1e3', 'null', '"1,234"', 'x'],
+    [7, 1.5, 1.5, -12.5, 3, 1000, null],
+  ],
+  ['number', ';', ['1.250', '12,5', '1.234.567,5'], [1250, 12.5, 1234567.5]],
+  ['number', ';', ['１２', '−3', '1.250'], [12, -3]],
+  ['boolean', ',', ['Yes', '0', '"TRUE"', '2'], [true, false, true]],
+  ['json', ',', ['"[1]"', '"""a"""', 'a'], [[1], 'a']],
+  ['text', ',', ['1', 'null', '[1]'], ['1', 'null', '[1]']],
+])('a column of the type %s between %s reads %j', (type, delimiter, cells, values) => {
+  const content = ['v', ...cells].map((cell, at) => `${at || 'id'}${delimiter}${cell}\n`).join('');
+  const expected = cells.map((_, at) => (at < values.length ? { id: `${at + 1}`, v: values[at] } : at + 2));
+  expect(read('csv', content, typed(`v=${type}`, { delimiter }))).toEqual(expected);
+});
+
+test('a MongoDB column takes dates that exist, and longs', () => {
+  const content =
+    '_id,at,n\na,2030-01-31,09007199254740993\nb,2030-01-31 12:00+01:00,\nc,2030-02-30,\nd,soon,\n';
+  expect(read('csv', content, typed('at=date,n=number', { api: 'mongo' }))).toEqual([
+    { _id: 'a', at: { $date: '2030-01-31T00:00:00.000Z' }, n: { $numberLong: '9007199254740993' } },
+    { _id: 'b', at: { $date: '2030-01-31T11:00:00.000Z' } },
+    4,
+    5,
+  ]);
+});
+
+test.each([
+  ['zip', 'not COLUMN=TYPE'],
+  ['zip=int', 'not COLUMN=TYPE'],
+  ['plz=number', "--types names 'plz'"],
+  ['id=number', 'always text'],
+  ['zip=date', 'only a MongoDB collection'],
+])('--types %s is refused', (list, message) => {
+  expect(() => read('csv', CSV, typed(list))).toThrow(message);
 });

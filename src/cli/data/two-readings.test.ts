@@ -1,6 +1,6 @@
 /** Files that can be read in two ways: import finds the right one, keeps the text, or asks for a flag. */
-import { strToU8, zipSync } from 'fflate';
 import { expect, test } from 'vitest';
+import { workbookOf } from '../../../test/kit/workbooks.ts';
 import { openItems } from '../files/item-rows.ts';
 import { SeenItems } from '../files/row-keys.ts';
 import { bytesInMemory } from '../files/text-file.ts';
@@ -22,20 +22,6 @@ const cql = (type) => ({
     { name: 'v', member: 'v', type },
   ],
 });
-
-function workbookOf(...tables) {
-  const cellOf = (value) =>
-    typeof value === 'number' ? `<c><v>${value}</v></c>` : `<c t="inlineStr"><is><t>${value}</t></is></c>`;
-  const rowsOf = (table) => table.map((row) => `<row>${row.map(cellOf).join('')}</row>`).join('');
-  const sheets = tables.map((_, at) => `<sheet name="S${at}" r:id="${at}"/>`).join('');
-  const links = tables.map((_, at) => `<Relationship Id="${at}" Type="x/worksheet" Target="${at}.xml"/>`);
-  const parts = [
-    ['xl/workbook.xml', `<workbook xmlns:r="r"><sheets>${sheets}</sheets></workbook>`],
-    ['xl/_rels/workbook.xml.rels', `<Relationships>${links.join('')}</Relationships>`],
-    ...tables.map((table, at) => [`xl/${at}.xml`, `<worksheet>${rowsOf(table)}</worksheet>`]),
-  ];
-  return zipSync(Object.fromEntries(parts.map(([name, xml]) => [name, strToU8(xml)])));
-}
 
 /** As a spreadsheet saves it: with quotes only where a cell needs them. */
 function textOf(table, delimiter) {

@@ -14,6 +14,7 @@ import { withQuoteRule } from './csv/csv-quotes.ts';
 import { csvSource, keepingApostrophes, type RecordSource } from './csv/csv-records.ts';
 import { type CsvOptions, type CsvTable, openCsv } from './csv/csv-rows.ts';
 import { fromDynamo } from './dynamo-items.ts';
+import type { Format } from './findings.ts';
 import { refuseBySignature, refuseByText } from './foreign-formats.ts';
 import { graphsonRows, isGraphson } from './graphson.ts';
 import { type IdOptions, type ItemRow, type OtherApi, type Pass, withIds, withKeysOf } from './item-ids.ts';
@@ -27,8 +28,6 @@ import { isComment, NotationError, toExtendedJson, withoutFirstComments } from '
 import { type BadRow, type FileBytes, type Located, signatureOf, TextFile } from './text-file.ts';
 import type { SheetOptions } from './workbook.ts';
 import { type WrapOptions, wrappingName } from './wrapped-items.ts';
-
-export type Format = 'json' | 'jsonl' | 'csv';
 
 export interface ReadOptions
   extends CsvOptions,
@@ -66,7 +65,16 @@ export function hasItemsExtension(path: string): boolean {
 
 const GRAPHML = /^\s*(<[?!][\s\S]*?)?<(\w+:)?graphml[\s>]/;
 const XML_ENCODING = /^<\?xml[^>]*encoding=["'](?!utf|us-ascii)([\w-]+)/i;
-const CSV_OPTIONS = ['delimiter', 'headerLine', 'columns', 'decimal', 'text', 'quotes', 'escapes'] as const;
+const CSV_OPTIONS = [
+  'delimiter',
+  'headerLine',
+  'columns',
+  'decimal',
+  'text',
+  'types',
+  'quotes',
+  'escapes',
+] as const;
 
 export interface ItemFile {
   /** The format's name, for the user. */
@@ -114,13 +122,17 @@ export function checkEncoding(bytes: FileBytes): void {
   if (!isBson(bytes) && !isZip(bytes)) checkedText(bytes, { note: () => undefined });
 }
 
-function checkedText(bytes: FileBytes, { encoding, note }: Pick<ReadOptions, 'encoding' | 'note'>): TextFile {
+function checkedText(
+  bytes: FileBytes,
+  { encoding, note, found }: Pick<ReadOptions, 'encoding' | 'note' | 'found'>,
+): TextFile {
   refuseBySignature(bytes);
   const name = encoding ?? XML_ENCODING.exec(String.fromCharCode(...bytes.read(0, 200)))?.[1];
   const named = name === undefined ? undefined : standardName(bytes, name);
   const file = new TextFile(bytes, named);
   if (encoding !== undefined && file.encoding !== named)
     note(`the file is read as ${file.encoding}, which its byte order mark names, and not as ${encoding}`);
+  if (!file.hasMark) found?.({ encoding: file.encoding });
   return file.checked();
 }
 
@@ -162,7 +174,9 @@ export function openText(file: TextFile, options: ReadOptions): ItemFile {
   if (!isTold) refuseByText(file.path, start, named !== undefined && file.encoding === 'utf-8');
   if (file.size === 0) options.note('the file is empty');
   const format = options.format ?? (isTold ? named : undefined) ?? textFormat(start, named);
-  if (format !== 'csv') return openJson(file, start, isJsonLines(start, format), options);
+  const isLines = format !== 'csv' && isJsonLines(start, format);
+  options.found?.({ format: format === 'csv' ? format : isLines ? 'jsonl' : 'json' });
+  if (format !== 'csv') return openJson(file, start, isLines, options);
   refuseOptions(options, ['items'], 'applies only to JSON');
   const { maker, ...items } = tableItems(file, { ...options, isInDoubt: !isTold && named !== 'csv' });
   return { ...items, format: maker ? `CSV of ${maker}` : 'CSV', progress: progressOf(file) };
@@ -176,7 +190,7 @@ function textFormat(start: string, named: Format | undefined): Format {
 }
 
 function openJson(file: TextFile, start: string, isLines: boolean, options: ReadOptions): ItemFile {
-  refuseOptions(options, ['columns', 'quotes', 'escapes'], 'applies only to CSV');
+  refuseOptions(options, ['columns', 'types', 'quotes', 'escapes'], 'applies only to CSV');
   if (options.formulaGuard === false) throw new CommandError('--no-formula-guard applies only to CSV');
   const texts = () => (isLines ? file.lines() : jsonValues(file.chunks(), allows(options, 'mongo')));
   const progress = progressOf(file);
@@ -218,7 +232,11 @@ function tableItems(
   options: ReadOptions,
 ): Pick<ItemFile, 'api' | 'idHeading' | 'rows'> & Pick<CsvTable, 'maker'> {
   if (options.cqlColumns !== undefined) {
-    refuseOptions(options, ['text'], 'does not apply to a Cassandra table, whose columns have types');
+    refuseOptions(
+      options,
+      ['text', 'types'],
+      'does not apply to a Cassandra table, whose columns have types',
+    );
     const rows = cqlRows(file, options.cqlColumns, options);
     return { api: options.api, rows: itemRows(() => rows, options) };
   }

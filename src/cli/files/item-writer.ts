@@ -5,8 +5,8 @@ import { CommandError } from '../terminal.ts';
 import { type CqlColumn, cqlRecord } from './csv/cql-csv.ts';
 import { escapeFormula, hasTwoReadings } from './csv/csv-values.ts';
 import { fieldPath, needsTextMark } from './csv/mongo-csv.ts';
+import type { Format } from './findings.ts';
 import type { OtherApi } from './item-ids.ts';
-import type { Format } from './item-rows.ts';
 
 export type Pages = AsyncIterable<readonly string[]>;
 

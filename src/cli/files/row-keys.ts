@@ -87,23 +87,35 @@ export class KeyCheck {
     const { api, link, paths, keyFields, repeats, note, placeOf } = this.#rules;
     const problem = problemIn(row.item, api, keyFields);
     if (problem !== undefined) return { line: row.line, problem };
-    const isVertex = keyFields?.includes('outV') === true && !('outV' in row.item);
-    const item = isVertex ? flatElement(row.item) : row.item;
-    const values =
-      keyFields && !isVertex ? [] : paths.map((path) => path.reduce<Json | undefined>(childOf, item));
-    const key = isVertex ? values : values.map(plainScalar);
-    if (key.includes(undefined) && !this.#hasNotedMissingKey) {
+    if (!this.#hasNotedMissingKey && this.#partitionKeyOf(row).includes(undefined)) {
       this.#hasNotedMissingKey = true;
       const names = paths.map((path) => `/${path.join('/')}`).join(', ');
       note(`rows lack the partition key ${names}, the first in ${placeOf(row.line)}`);
     }
     if (repeats === 'replace') return undefined;
-    const own = identity ?? (keyFields ? rowIdentity(keyFields, row) : JSON.stringify([{ ...key }, item.id]));
-    if (!this.#seen.add(link + own)) return undefined;
+    if (!this.#seen.add(link + (identity ?? this.identityOf(row)))) return undefined;
     if (repeats === undefined) return { line: row.line, problem: this.#repeatProblem() };
     if (++this.#repeatCount <= REPEATS_SHOWN)
       note(`${placeOf(row.line)} has the id and partition key of an earlier row, and is skipped`);
     return undefined;
+  }
+
+  /** The same for rows that name the same item. */
+  identityOf(row: ItemRow): string {
+    const { keyFields } = this.#rules;
+    return keyFields
+      ? rowIdentity(keyFields, row)
+      : JSON.stringify([{ ...this.#partitionKeyOf(row) }, row.item.id]);
+  }
+
+  /** Empty unless the row is a NoSQL item or a vertex. */
+  #partitionKeyOf(row: ItemRow): (Json | undefined)[] {
+    const { paths, keyFields } = this.#rules;
+    const isVertex = keyFields?.includes('outV') === true && !('outV' in row.item);
+    if (keyFields && !isVertex) return [];
+    const item = isVertex ? flatElement(row.item) : row.item;
+    const values = paths.map((path) => path.reduce<Json | undefined>(childOf, item));
+    return isVertex ? values : values.map(plainScalar);
   }
 
   #repeatProblem(): string {

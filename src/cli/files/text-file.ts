@@ -61,17 +61,6 @@ export function hexOf(bytes: Uint8Array): string {
   return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
 }
 
-/** A workbook has a table on another sheet than its first. */
-export class SheetChoiceError extends CommandError {
-  override name = 'SheetChoiceError';
-  readonly sheets: readonly string[];
-
-  constructor(problem: string, sheets: readonly string[]) {
-    super(`${problem}; choose with --sheet`);
-    this.sheets = sheets;
-  }
-}
-
 /** A file is not text in the encoding in which it was read. */
 export class EncodingError extends CommandError {
   override name = 'EncodingError';

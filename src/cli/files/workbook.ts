@@ -6,11 +6,12 @@
 import { unzipSync } from 'fflate';
 import { CommandError, messageOf } from '../terminal.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv/csv-records.ts';
-import { bytesInMemory, type FileBytes, SheetChoiceError, TextFile } from './text-file.ts';
+import type { FindingOptions } from './findings.ts';
+import { bytesInMemory, type FileBytes, TextFile } from './text-file.ts';
 import { builtInFormat, numberReader, plainNumber, shortDate } from './workbook-numbers.ts';
 import { childNamed, type XmlElement, xmlElements } from './xml-elements.ts';
 
-export interface SheetOptions {
+export interface SheetOptions extends FindingOptions {
   /** The sheet's name; the first visible one that has cells unless given. */
   readonly sheet?: string | undefined;
   readonly isSeed?: boolean | undefined;
@@ -27,7 +28,10 @@ const EMPTY: Cell = { text: '', isQuoted: false };
 const PART_BYTES_MAX = 2 ** 30;
 
 /** The sheet is held in memory. @throws CommandError */
-export function readSheet(file: FileBytes, { sheet: wanted, isSeed, note }: SheetOptions): RecordSource {
+export function readSheet(
+  file: FileBytes,
+  { sheet: wanted, isSeed, note, found }: SheetOptions,
+): RecordSource {
   const book = new Workbook(file);
   const filled = book.sheets.filter((sheet) => !book.records(sheet).next().done);
   const namesOf = (sheets: Sheet[]) => sheets.map(({ name }) => `'${name}'`).join(', ');
@@ -40,6 +44,7 @@ export function readSheet(file: FileBytes, { sheet: wanted, isSeed, note }: Shee
         ? `${file.path} has no cells`
         : `--sheet names '${wanted}', but the sheets are ${namesOf(filled)}`,
     );
+  found?.({ sheets: filled.map(({ name }) => name), sheet: chosen.name });
   const gaps = new Map<string, string>();
   const rows = [...book.records(chosen, (what, place) => gaps.set(what, gaps.get(what) ?? place))];
   const width = rows.reduce((widest, { cells }) => Math.max(widest, cells.length), 0);
@@ -50,9 +55,8 @@ export function readSheet(file: FileBytes, { sheet: wanted, isSeed, note }: Shee
   const isOtherTable = (sheet: Sheet) => sheet !== chosen && hasColumns(sheet);
   const other = wanted === undefined && !isSeed ? visible.find(isOtherTable) : undefined;
   if (other !== undefined)
-    throw new SheetChoiceError(
-      `${file.path}: '${chosen.name}' is the first sheet, but '${other.name}' has a table`,
-      visible.map(({ name }) => name),
+    throw new CommandError(
+      `${file.path}: '${chosen.name}' is the first sheet, but '${other.name}' has a table; choose with --sheet`,
     );
   if (wanted === undefined && filled.length > 1)
     note(`of the sheets ${namesOf(filled)}, only '${chosen.name}' is read; see --sheet`);

@@ -1,7 +1,8 @@
 /** Finds the items in a JSON object that only wraps them. */
 import { isJsonObject, type Json, type JsonObject } from '../../base/index.ts';
+import type { FindingOptions } from './findings.ts';
 
-export interface WrapOptions {
+export interface WrapOptions extends FindingOptions {
   /** The property of each object that holds the items. */
   readonly items?: string | undefined;
   readonly note: (message: string) => void;
@@ -20,6 +21,8 @@ const SCAN_PROPERTIES = [
 
 /** The name of the property that holds the items; undefined if the object is an item itself. */
 export function wrappingName(value: JsonObject, isAlone: boolean, options: WrapOptions): string | undefined {
+  const lists = isAlone ? Object.keys(value).filter((name) => isObjectList(value[name])) : [];
+  if (lists.length > 0) options.found?.({ lists });
   if (options.items !== undefined) return options.items;
   if (value.id !== undefined || value._id !== undefined) return undefined;
   const names = Object.keys(value);
@@ -27,7 +30,7 @@ export function wrappingName(value: JsonObject, isAlone: boolean, options: WrapO
     return 'Documents';
   if (Array.isArray(value.Items) && 'Count' in value && names.every((name) => SCAN_PROPERTIES.includes(name)))
     return 'Items';
-  const list = isAlone ? names.find((name) => isObjectList(value[name])) : undefined;
+  const [list] = lists;
   if (list === undefined) return undefined;
   if (names.length === 1) {
     options.note(`the items are the elements of '${list}'`);

@@ -205,6 +205,8 @@ function layoutOf(source: RecordSource, table: readonly CqlColumn[], options: Cq
     };
   });
   const { delimiter, sample, header } = readings.reduce((best, one) => (one.score > best.score ? one : best));
+  const headerLine = header?.line ?? 0;
+  options.found?.({ delimiter, headerLine });
   if (header !== undefined && header !== sample[0])
     options.note(`the header is line ${header.line}, and the lines above are skipped; see --header-line`);
   const names = options.columns?.split(',').map((name) => name.trim()) ?? (header && namesIn(header));
@@ -216,7 +218,7 @@ function layoutOf(source: RecordSource, table: readonly CqlColumn[], options: Cq
     );
   });
   const width = (columns ?? table).length;
-  return { delimiter, header, headerLine: header?.line ?? 0, columns: columns ?? table, width };
+  return { delimiter, header, headerLine, columns: columns ?? table, width };
 }
 
 /** Undefined if the file could have either mark, and does not show which. */
@@ -251,6 +253,7 @@ function* rowsOf(source: RecordSource, layout: CqlLayout, options: CqlOptions): 
   const { delimiter, header, headerLine, columns, width } = layout;
   const unguard = options.formulaGuard === false ? (text: string) => text : unescapeFormula;
   const mark = decimalMarkOf(source, layout, options);
+  options.found?.({ decimal: mark });
   // cqlsh keeps a text's leading space, so only a header can show that it belongs to the delimiter.
   const space = header !== undefined && isSpaced(header, delimiter) ? /^ / : /^/;
   const memberOf = (column: CqlColumn, { text, isQuoted, padded = text }: Cell): string | null => {

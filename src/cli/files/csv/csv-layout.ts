@@ -1,5 +1,6 @@
 /** Finds the delimiter and the header of a CSV file. */
 import { CommandError } from '../../terminal.ts';
+import type { FindingOptions } from '../findings.ts';
 import type { Cell, CsvRecord, RecordSource } from './csv-records.ts';
 import { unescapeFormula } from './csv-values.ts';
 
@@ -15,7 +16,7 @@ export interface CsvLayout {
   readonly isSpaced: boolean;
 }
 
-export interface LayoutOptions {
+export interface LayoutOptions extends FindingOptions {
   readonly delimiter?: string | undefined;
   readonly headerLine?: number | undefined;
   /** The error for a header that looks like data. Without it, such a header only gets a note. */
@@ -59,6 +60,8 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
   const readings = delimiters.map((delimiter) => read(file, delimiter, options));
   const { delimiter, records, header, rows } = chooseReading(readings, note);
   if (header === undefined) throw new CommandError(`${file.path} has no header row`);
+  const headerLine = columns !== undefined && options.headerLine === undefined ? 0 : header.line;
+  options.found?.({ delimiter, headerLine });
   if (options.isInDoubt && !isTable(header, rows, records.length))
     throw new CommandError(
       `${file.path} is in no format that import reads; if it is delimited text, pass --format csv`,
@@ -69,7 +72,7 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
   if (columns !== undefined) {
     const headings = columns.split(',').map((name) => name.trim());
     const names = namesOf(headings, (name) => `--columns has '${name}' twice`);
-    return { delimiter, headerLine: options.headerLine === undefined ? 0 : line, names, ...style };
+    return { delimiter, headerLine, names, ...style };
   }
   if (header !== records[0])
     note(`the header is line ${line}, and the lines above are skipped; see --header-line`);
@@ -86,7 +89,7 @@ export function findLayout(file: RecordSource, options: LayoutOptions): CsvLayou
     (name) =>
       `the header in line ${line} has '${name}' twice; rename one, or see --header-line and --columns`,
   );
-  return { delimiter, headerLine: line, names, ...style };
+  return { delimiter, headerLine, names, ...style };
 }
 
 export function isSpaced({ text = '' }: CsvRecord, delimiter: string): boolean {

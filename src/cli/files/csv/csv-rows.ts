@@ -2,9 +2,11 @@
 
 import { type Json, parseExact, stringifyJson } from '../../../base/index.ts';
 import { CommandError } from '../../terminal.ts';
+import type { FoundColumn } from '../findings.ts';
 import type { GraphOptions } from '../graph-rows.ts';
 import type { OtherApi, Pass } from '../item-ids.ts';
 import { type BadRow, type Located, RowError, rowOrProblem } from '../text-file.ts';
+import { type ColumnType, columnTypesOf, valueOfType } from './column-types.ts';
 import { BARE_EXPONENT, ColumnSurvey, SUM_LABEL } from './csv-columns.ts';
 import type { CellReader, CsvDialect } from './csv-dialect.ts';
 import { type CsvLayout, findLayout, type LayoutOptions } from './csv-layout.ts';
@@ -21,7 +23,7 @@ import {
   typedValue,
   unescapeFormula,
 } from './csv-values.ts';
-import { isMongoCsv, longIn, mongoDialect, needsTextMark, OBJECT_ID } from './mongo-csv.ts';
+import { fieldPath, isMongoCsv, longIn, mongoDialect, needsTextMark, OBJECT_ID } from './mongo-csv.ts';
 import { hasNeptuneHeadings, neptuneDialect } from './neptune-csv.ts';
 
 export interface CsvOptions extends LayoutOptions, GraphOptions, QuoteOptions {
@@ -32,6 +34,8 @@ export interface CsvOptions extends LayoutOptions, GraphOptions, QuoteOptions {
   readonly decimal?: DecimalMark | undefined;
   /** Comma-separated names of the columns that stay text. */
   readonly text?: string | undefined;
+  /** By heading. */
+  readonly types?: ReadonlyMap<string, ColumnType> | undefined;
   /** The top-level properties that the container's partition key is made of. */
   readonly keyNames?: readonly string[] | undefined;
 }
@@ -53,6 +57,8 @@ interface Column {
   readonly names: readonly string[];
   /** Set if the file's dialect gives the column a type. */
   readonly read: CellReader | undefined;
+  /** Set if the user has given it a type. */
+  readonly type: ColumnType | undefined;
   /** The survey of its unquoted cells. */
   readonly plain: ColumnSurvey;
   /** The survey of its quoted cells, for a file that quotes every cell; or of a sheet's text. */
@@ -86,7 +92,15 @@ export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
   const idHeading = hasIds
     ? (names.find((name) => name === 'id') ?? names.find((name) => /^id$/i.test(name)))
     : undefined;
-  if (options.text !== undefined) checkTextColumns(options.text, names);
+  const columns = names.map(
+    (heading): FoundColumn => ({
+      heading,
+      path: heading === idHeading ? ['id'] : api === 'mongo' ? fieldPath(heading) : [heading],
+      isAlwaysText: isKeyText(heading, idHeading, api),
+    }),
+  );
+  if (dialect.api !== 'gremlin') options.found?.({ columns });
+  checkTypes(columns, { ...options, api });
   const pass =
     (isForKeys: boolean): Pass<Located> =>
     (note) => {
@@ -100,10 +114,24 @@ export function openCsv(file: RecordSource, options: CsvOptions): CsvTable {
 
 const namesIn = (list: string | undefined) => list?.split(',').map((name) => name.trim()) ?? [];
 
-function checkTextColumns(list: string, names: readonly string[]): void {
-  const unknown = namesIn(list).find((name) => !names.includes(name));
-  if (unknown !== undefined)
-    throw new CommandError(`--text names '${unknown}', but the columns are ${names.join(', ')}`);
+const isKeyText = (name: string, idHeading: string | undefined, api: OtherApi | undefined) =>
+  name === idHeading || TEXT_COLUMNS[api ?? 'sql']?.includes(name) === true;
+
+const typesOf = ({ text, types = new Map() }: CsvOptions): ReadonlyMap<string, ColumnType> =>
+  new Map([...namesIn(text).map((name) => [name, 'text'] as const), ...types]);
+
+function checkTypes(columns: readonly FoundColumn[], options: CsvOptions): void {
+  for (const [name, type] of typesOf(options)) {
+    const flag = options.types?.has(name) ? '--types' : '--text';
+    const column = columns.find(({ heading }) => heading === name);
+    const headings = columns.map(({ heading }) => heading).join(', ');
+    if (column === undefined)
+      throw new CommandError(`${flag} names '${name}', but the columns are ${headings}`);
+    if (column.isAlwaysText && type !== 'text')
+      throw new CommandError(`the column '${name}' is always text, because it identifies an item`);
+    if (!columnTypesOf(options.api).includes(type))
+      throw new CommandError(`only a MongoDB collection takes the type ${type}`);
+  }
 }
 
 function dialectOf(file: RecordSource, layout: CsvLayout, options: CsvOptions): CsvDialect {
@@ -195,18 +223,16 @@ class Table {
       !startsQuoted &&
       /[,\t]/.test(delimiter) &&
       (names[0] === 'id' || names[0] === 'PartitionKey');
-    const texts = namesIn(options.text);
+    const types = typesOf(options);
     this.#options = options;
     this.#advice = isSheet ? 'format its cells as numbers, or see --text' : 'see --decimal and --text';
     this.#columns = names.map((name, at) => ({
-      read: texts.includes(name) ? undefined : dialect.readers[at],
+      read: types.has(name) ? undefined : dialect.readers[at],
+      type: types.get(name),
       names: name !== idHeading ? [name] : options.keyNames?.includes(name) ? ['id', name] : ['id'],
       plain: new ColumnSurvey(),
       quoted: new ColumnSurvey(),
-      isVerbatim:
-        name === idHeading ||
-        texts.includes(name) ||
-        TEXT_COLUMNS[options.api ?? 'sql']?.includes(name) === true,
+      isVerbatim: types.get(name) === 'text' || isKeyText(name, idHeading, options.api),
     }));
     this.#mayHaveDecimalComma = delimiter !== ',';
     this.#isAllQuoted = startsQuoted;
@@ -239,16 +265,18 @@ class Table {
     for (const column of this.#columns) {
       const { hasCode, proofOfText, typedCount, marks } = this.#surveyOf(column);
       const [mark] = marks;
-      column.isVerbatim ||= hasCode && !this.#quotesAllText;
-      column.isText = column.isVerbatim || proofOfText !== undefined;
+      const isOpen = column.type === undefined;
+      column.isVerbatim ||= isOpen && hasCode && !this.#quotesAllText;
+      column.isText = column.isVerbatim || (isOpen && proofOfText !== undefined);
       if (!column.isText)
         column.mark = this.#options.decimal ?? (this.#mayHaveDecimalComma ? mark : undefined);
       this.#mark ??= column.mark;
-      if (column.isVerbatim || proofOfText === undefined || typedCount === 0) continue;
+      if (!isOpen || column.isVerbatim || proofOfText === undefined || typedCount === 0) continue;
       this.#options.note(
         `line ${proofOfText.line}: '${proofOfText.text}' makes text of all of column '${column.names[0]}'`,
       );
     }
+    this.#options.found?.({ decimal: this.#mayHaveDecimalComma ? this.#mark : (this.#mark ?? 'point') });
     if (!this.#mayHaveDecimalComma || this.#options.decimal !== undefined || this.#reading.isForKeys) return;
     const marksOf = (column: Column) => (column.isText ? [] : [...this.#surveyOf(column).marks]);
     const fileMark = agreedMark(this.#columns.flatMap(marksOf));
@@ -283,6 +311,9 @@ class Table {
   }
 
   #inferred(cell: Cell, column: Column, line: number): Json | undefined {
+    const { type, names, mark = this.#mark, isMarkInDoubt = false } = column;
+    if (type !== undefined && type !== 'text')
+      return valueOfType(cell, { name: String(names[0]), type, api: this.#options.api, mark, isMarkInDoubt });
     const { isForKeys, isSpaced } = this.#reading;
     const value = this.#trimmed(cell, column, line);
     if (cell.padded === undefined || isSpaced || isForKeys) return value;

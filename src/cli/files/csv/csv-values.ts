@@ -94,7 +94,7 @@ export function typedValue(text: string, mark: DecimalMark): Json {
 }
 
 /** Japanese and Chinese keyboards type digits in full width. */
-function withAsciiDigits(text: string): string {
+export function withAsciiDigits(text: string): string {
   return text.replace('−', '-').replace(/[０-９．，－]+/g, (wide) => wide.normalize('NFKC'));
 }
 
