@@ -50,6 +50,7 @@ const RULE_CHARACTERS_MAX = 16_384;
 /** @throws DatabaseError `BadRequest` */
 export function parseAlertRule(name: string, body: Json | undefined): AlertRule {
   demand(NAME.test(name), 'A rule name has 1 to 260 characters, without slashes or control characters.');
+  demand(name.trim() !== '', 'A rule name must not be blank.');
   demand(isJsonObject(body), 'The body must be a JSON object.');
   demand(JSON.stringify(body).length <= RULE_CHARACTERS_MAX, 'A rule takes at most 16 KiB.');
   // A rule may be sent back as it was read.

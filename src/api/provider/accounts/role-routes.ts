@@ -31,6 +31,8 @@ interface Collection<T> {
   readonly field: keyof RoleSet;
   all(set: RoleSet): readonly T[];
   read(id: string, properties: JsonObject, account: string): T;
+  /** Refuses a new entry that would be of no use. Stored entries are not checked. @throws ProviderError */
+  check?(entry: T, others: readonly T[]): void;
   show(entry: T, account: string): JsonObject;
 }
 
@@ -47,6 +49,12 @@ const definitionsOf = (api: RoleApi): Collection<RoleDefinition> => ({
     ),
     ...grouped(required(objects, properties, 'permissions').map((one) => readActions(api, one))),
   }),
+  check({ roleName, dataActions }, others) {
+    if (roleName.trim() === '') throw badRequest("'roleName' must not be blank.");
+    if (dataActions.length === 0) throw badRequest('A role needs at least one data action.');
+    if (others.some((other) => sameName(other.roleName.trim(), roleName.trim())))
+      throw badRequest(`Another role has the name '${roleName}'.`);
+  },
   show: (role, account) => ({
     roleName: role.roleName,
     type: BUILT_IN_ROLES[api].includes(role) ? 'BuiltInRole' : 'CustomRole',
@@ -124,11 +132,12 @@ function idOf({ param }: Call): string {
 }
 
 /** Replaces the entry that the path names with `entries`. An empty list deletes it. */
-async function replace(
+async function replace<T extends { readonly id: string }>(
   call: Call,
-  { api, field }: Pick<Collection<unknown>, 'api' | 'field'>,
-  entries: readonly object[],
+  collection: Collection<T>,
+  entries: readonly T[],
 ): Promise<void> {
+  const { api, field } = collection;
   const { record, hosted } = call.account();
   if (field === 'roles' && BUILT_IN_ROLES[api].some(({ id }) => id === idOf(call)))
     throw badRequest('A built-in role cannot be changed.');
@@ -140,6 +149,8 @@ async function replace(
     )
   )
     return;
+  const others = collection.all(old).filter(({ id }) => id !== idOf(call));
+  for (const entry of entries) collection.check?.(entry, others);
   const set = { ...old, [field]: [...old[field].filter(({ id }) => id !== idOf(call)), ...entries] };
   checkRoles(api, set);
   const security = api === 'sql' ? set : { table: set };
