@@ -74,6 +74,12 @@ afterAll(async () => {
   rmSync(data, { recursive: true, force: true });
 });
 
+test("the console's topology has the nodes, although `/cluster` lists the processes here", async () => {
+  const { nodes } = await (await fetch(`${up.management}topology`)).json();
+  expect(nodes.filter(({ isCoordinator }) => isCoordinator)).toHaveLength(1);
+  expect(nodes.flatMap(({ shards }) => shards)).toContain(0);
+});
+
 test('it runs thirteen processes, and a client of the global endpoint reaches every region', async () => {
   expect(up.processes.map(({ kind }) => kind[0]).join('')).toBe('nnnnnnpppeeep');
   for (const node of up.processes.slice(0, 6))

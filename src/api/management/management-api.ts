@@ -56,6 +56,8 @@ import { checkFields } from './unknown-fields.ts';
 
 export interface ManagementOptions extends RegionRouteOptions {
   readonly allowFaults: boolean;
+  /** In a cluster: the `nodes` of `GET /topology`. */
+  readonly nodes?: (() => JsonObject[]) | undefined;
   readonly webConsole?: ConsoleBackend;
   readonly monitor?: Monitor;
   readonly backup?: BackupEndpoint;
@@ -185,11 +187,15 @@ async function forwardSql(
 }
 
 async function showTopology(options: ManagementOptions): Promise<HttpResponse> {
-  const { allowFaults, monitor } = options;
+  const { allowFaults, monitor, nodes } = options;
   const firingAlerts = monitor?.alerts.rules
     .filter(({ state }) => state === 'firing')
     .map(({ name }) => name);
-  return json(200, { ...(await topologyBody(options, allowFaults)), firingAlerts: firingAlerts ?? [] });
+  return json(200, {
+    ...(await topologyBody(options, allowFaults)),
+    firingAlerts: firingAlerts ?? [],
+    nodes: nodes?.() ?? [],
+  });
 }
 
 async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {

@@ -10,8 +10,10 @@ export interface Caller {
   readonly rights: readonly Right[];
   /** The caller presented no credential, so signing in may give more rights. */
   readonly isAnonymous?: boolean;
-  /** The rights cover the default account only. */
+  /** The rights cover one account only: `account`, or else the default one. */
   readonly isConfined?: boolean;
+  /** The further account whose key the caller has presented. */
+  readonly account?: string;
 }
 
 /** An account's checks of data-plane clients, besides its keys. */

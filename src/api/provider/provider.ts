@@ -124,9 +124,10 @@ export class Provider {
     return { route, call };
   }
 
-  #confine({ name }: Caller, route: Route, account: string): void {
-    const { id } = this.options.defaultAccount.directory.state;
-    if (account === '' ? !SHARED_ROUTE.test(route.path) : sameName(account, id)) return;
+  #confine({ name, account: own }: Caller, route: Route, account: string): void {
+    const id = own ?? this.options.defaultAccount.directory.state.id;
+    // The subscription's lists show the default account, so they are closed to a further account's key.
+    if (account === '' ? own === undefined && !SHARED_ROUTE.test(route.path) : sameName(account, id)) return;
     throw new ProviderError(
       403,
       'AuthorizationFailed',

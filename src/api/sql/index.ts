@@ -12,6 +12,7 @@ export { directMode } from './direct/direct-connection.ts';
 export { isBatch } from './handlers/batch-handler.ts';
 export type { AccountKeys } from './http/authentication.ts';
 export type { ClientOrigin } from './http/exchange.ts';
+export { isQuery } from './http/query-request.ts';
 export {
   createHttpRefusal,
   createInterruptedRefusal,

@@ -19,7 +19,7 @@ import {
 } from '../../account/index.ts';
 import { awaitPropagation } from '../../api/management/index.ts';
 import { accountResourceId } from '../../api/protocol/index.ts';
-import type { Logger, Settings } from '../../base/index.ts';
+import type { JsonObject, Logger, Settings } from '../../base/index.ts';
 import { WELL_KNOWN_KEY } from '../../config/index.ts';
 import type { Log } from '../../log/index.ts';
 import type { Documents } from '../../monitor/index.ts';
@@ -177,6 +177,7 @@ export class AccountTerm {
       documents,
       deployment: this.#deployment,
       accountLog: this.#log,
+      nodes: this.#seat.isTenant ? undefined : () => this.#nodeRows(),
       endpoints: () => ({
         ...regions.endpoints(),
         ...(!this.#seat.isTenant && {
@@ -186,6 +187,16 @@ export class AccountTerm {
       hasFailed: () => this.hasEnded,
       close: () => this.close(),
     });
+  }
+
+  #nodeRows(): JsonObject[] {
+    return this.#seat.members.all().map(({ address, region, isLive, leads }) => ({
+      address,
+      region,
+      isLive,
+      isCoordinator: address === this.#seat.address,
+      shards: leads.map(({ shard }) => shard),
+    }));
   }
 
   async close(): Promise<void> {

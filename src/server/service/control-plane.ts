@@ -19,7 +19,7 @@ import { openService, type Service, type ServiceOptions } from './service.ts';
 export interface ControlPlaneOptions
   extends Omit<AccountParts, 'manage' | 'monitor' | 'restores' | 'settings'>,
     Pick<MonitorOptions, 'documents' | 'logger' | 'settings'>,
-    Pick<ManagementOptions, 'allowFaults' | 'globalPort' | 'endpoints'> {
+    Pick<ManagementOptions, 'allowFaults' | 'nodes' | 'globalPort' | 'endpoints'> {
   /** The log of the account directory. */
   readonly accountLog: Log;
   readonly requireSignIn: boolean;

@@ -11,7 +11,7 @@ import { refuseForeignPage, refuseReboundPage, refuseRemoteCaller } from './call
 import { serveIssuer } from './development-issuer.ts';
 import { RequestAudit } from './request-audit.ts';
 import { innerPathOf, isData, pathOf } from './request-kinds.ts';
-import { identify } from './sign-in.ts';
+import { type FurtherAccounts, identify } from './sign-in.ts';
 
 export interface SignInOptions {
   /** The access rules of the default account, whose keys are the credentials for sign-in. */
@@ -23,6 +23,8 @@ export interface SignInOptions {
   readonly allowPublicKey: boolean;
   /** The origin of the proxy in front of the listener. */
   readonly publicUrl?: string | undefined;
+  /** Their keys are credentials too, each for its own account. */
+  readonly furtherAccounts?: FurtherAccounts;
 }
 
 interface GateOptions extends SignInOptions, Pick<ProviderOptions, 'audit' | 'auditPage'> {
@@ -139,11 +141,16 @@ async function serveWithoutSignIn(
 }
 
 async function admit(
-  { access, requireSignIn }: SignInOptions,
+  { access, requireSignIn, furtherAccounts }: SignInOptions,
   request: HttpRequest,
   need: Need,
 ): Promise<Caller> {
-  const caller = await identify(access, request, !requireSignIn || need === 'localSignature');
+  const caller = await identify(
+    access,
+    request,
+    !requireSignIn || need === 'localSignature',
+    furtherAccounts,
+  );
   // Before the 401, whose challenge would let the page ask its visitor for the key.
   if (caller.isAnonymous) refuseReboundPage(request);
   if (caller.isAnonymous && caller.rights.length === 0) {
@@ -158,14 +165,17 @@ async function admit(
   return caller;
 }
 
-function demandRight({ name, rights, isConfined }: Caller, request: HttpRequest, need: Need): void {
+/** For the routes of the server and of its default account. */
+function demandRight({ name, rights, isConfined, account }: Caller, request: HttpRequest, need: Need): void {
+  if (account !== undefined)
+    throw new DatabaseError('Forbidden', `The caller '${name}' reaches only the account '${account}'.`);
   const isReading = need === 'read' || need === 'readAll';
   if (rights.includes(isReading ? 'read' : 'write') && !(isConfined && need === 'readAll')) return;
   throw new DatabaseError('Forbidden', `The caller '${name}' may not ${request.method} ${pathOf(request)}.`);
 }
 
 async function dispatch(
-  { provide, manage, auditPage }: GateOptions,
+  { provide, manage, auditPage, access }: GateOptions,
   original: HttpRequest,
   need: Need,
   caller: Caller,
@@ -174,6 +184,10 @@ async function dispatch(
   const request = { ...original, headers: { ...original.headers, origin: undefined } };
   const path = pathOf(request);
   if (provide !== undefined && PROVIDER_PATH.test(path)) return provide(request, caller);
+  if (path === '/caller' && request.method === 'GET') {
+    const { name, rights, account = null } = caller;
+    return jsonResponse({ name, rights: [...rights], account, isKeyPublic: access.isKeyPublic });
+  }
   demandRight(caller, request, need);
   if (path !== '/audit' || request.method !== 'GET') return manage(request);
   const before = new URLSearchParams(request.target.slice(path.length)).get('before');

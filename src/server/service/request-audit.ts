@@ -4,7 +4,7 @@ import { BACKUP_SIGNER_HEADER } from '../../api/management/index.ts';
 import type { Caller } from '../../api/protocol/index.ts';
 import type { Json, JsonObject } from '../../base/index.ts';
 import type { HttpRequest, HttpResponse, Runtime } from '../../runtime/index.ts';
-import { isBackup, isData, isRead, pathOf } from './request-kinds.ts';
+import { changesMetadata, isBackup, isData, isRead, pathOf } from './request-kinds.ts';
 
 const AUDITED_BODY_BYTES_MAX = 4096;
 /** A deployment may hold secure parameters, and a template their defaults. */
@@ -80,7 +80,8 @@ export class RequestAudit {
 
 /** Whether the request changes something or discloses keys. */
 function isAudited(request: HttpRequest): boolean {
-  return isRead(request) ? /\/readonlykeys\/*$/i.test(unescapePath(pathOf(request))) : !isData(request);
+  if (isRead(request)) return /\/readonlykeys\/*$/i.test(unescapePath(pathOf(request)));
+  return !isData(request) || changesMetadata(request);
 }
 
 /** The JSON body with its URLs cut down to their hosts, since a webhook's address may hold a secret. */

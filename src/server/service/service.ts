@@ -49,6 +49,12 @@ export async function openService(options: ServiceOptions): Promise<Service> {
       ...options,
       ...auditLog,
       manage: options.defaultAccount.manage,
+      async furtherAccounts() {
+        const running = (await provider)?.accounts.running() ?? [];
+        return running.flatMap(({ record, hosted }) =>
+          record.plan ? { name: record.name, keys: hosted.keys } : [],
+        );
+      },
       async provide(request, caller) {
         return (await load()).handle(request, caller);
       },

@@ -17,9 +17,14 @@ const ROLES = new Map<string, readonly Right[]>([
   ['Reader', ['read']],
 ]);
 
+type Keyed = Pick<AccountAccess, 'keys'>;
+
+/** The running accounts besides the default one. */
+export type FurtherAccounts = () => Promise<readonly (Keyed & { readonly name: string })[]>;
+
 /** Which of the account's keys the secret is, if any. */
-export function kindOfKey(access: AccountAccess, secret: string): KeyKind | undefined {
-  return KEY_KINDS.find((kind) => sameSecret(secret, access.keys()[kind]));
+export function kindOfKey(account: Keyed, secret: string): KeyKind | undefined {
+  return KEY_KINDS.find((kind) => sameSecret(secret, account.keys()[kind]));
 }
 
 export function rightsOfKey(kind: KeyKind): readonly Right[] {
@@ -34,16 +39,43 @@ export async function identify(
   access: AccountAccess,
   request: HttpRequest,
   trustsLoopback: boolean,
+  furtherAccounts?: FurtherAccounts,
 ): Promise<Caller> {
   if (access.isKeyPublic) return anonymous(OWNER);
   const secret = credentialOf(request);
   if (secret === undefined) return anonymous(trustsLoopback && isDirectFromLoopback(request) ? OPERATOR : []);
-  if (!secret.includes('.')) return keyHolder(kindOfKey(access, secret));
+  if (!secret.includes('.')) {
+    const kind = kindOfKey(access, secret);
+    return (
+      (kind === undefined && furtherKeyHolder((await furtherAccounts?.()) ?? [], secret)) || keyHolder(kind)
+    );
+  }
   const { principal, roles, key } = await (await access.tokens()).verify(secret, 'management');
   if (key === undefined) return { name: principal, rights: roles.flatMap((role) => ROLES.get(role) ?? []) };
   // Regenerating a key revokes the tokens that it obtained.
   const holder = keyHolder(access.kindOfFingerprint(key));
   return { ...holder, name: `${principal} (${holder.name})` };
+}
+
+/**
+ * An application holds such a key, so it only reads how its account is managed. That suffices for the console,
+ * which signs its requests for data with the key itself.
+ */
+function furtherKeyHolder(
+  accounts: Awaited<ReturnType<FurtherAccounts>>,
+  secret: string,
+): Caller | undefined {
+  for (const account of accounts) {
+    const kind = kindOfKey(account, secret);
+    if (kind !== undefined)
+      return {
+        name: `${kind} key of ${account.name}`,
+        rights: ['read'],
+        isConfined: true,
+        account: account.name,
+      };
+  }
+  return undefined;
 }
 
 function anonymous(rights: readonly Right[]): Caller {
