@@ -1,9 +1,9 @@
 /** The console's frame: navigation, theme and sign-in. */
 
 import { render } from 'preact';
-import { useErrorBoundary, useLayoutEffect, useState } from 'preact/hooks';
+import { useErrorBoundary, useLayoutEffect } from 'preact/hooks';
 import { AdminPage } from './admin/admin-page.tsx';
-import { manage, signIn } from './api/http.ts';
+import { askForSignIn, hasStatus, manage } from './api/http.ts';
 import type { Overview, Topology } from './api/types.ts';
 import { ConflictsPage } from './conflicts/conflicts-page.tsx';
 import { ConnectPage } from './connect/connect-page.tsx';
@@ -14,8 +14,9 @@ import { MetricsPage } from './metrics/metrics-page.tsx';
 import { OperationsPage } from './operations/operations-page.tsx';
 import { AccountPicker } from './ui/account-picker.tsx';
 import { Dialog } from './ui/dialog.tsx';
-import { Badge, Button, Empty, Heading, Loaded, Problem } from './ui/parts.tsx';
-import { href, refresh, route, useLoad, useStore } from './ui/state.ts';
+import { Badge, Button, Empty, Loaded, Problem } from './ui/parts.tsx';
+import { SignInButton, SignInForm } from './ui/sign-in.tsx';
+import { href, route, useLoad, useStore } from './ui/state.ts';
 import { Health, Trouble } from './ui/status.tsx';
 import { Tasks } from './ui/tasks.tsx';
 import { theme, toggleTheme } from './ui/theme.ts';
@@ -35,7 +36,11 @@ let catalog: { revision: number; overview: Overview } | undefined;
 
 /** The containers are listed again only when the account has changed. */
 async function loadAccount(): Promise<{ topology: Topology; overview: Overview }> {
-  const topology = await manage<Topology>('GET', 'topology');
+  const topology = await manage<Topology>('GET', 'topology').catch(async (error) => {
+    // No page works without it, so the form returns even if the user has cancelled it.
+    if (!hasStatus(error, 401) || !(await askForSignIn())) throw error;
+    return manage<Topology>('GET', 'topology');
+  });
   const { revision } = topology;
   if (catalog?.revision !== revision) catalog = { revision, overview: await manage('GET', 'overview') };
   return { topology, overview: catalog.overview };
@@ -45,7 +50,7 @@ function Console() {
   const { page } = useStore(route);
   const account = useLoad(loadAccount, [], POLL_MS);
   const shown = PAGES.find(({ name }) => name === page);
-  const [crash, recover] = useErrorBoundary(reportError);
+  const [crash, recover] = useErrorBoundary((error) => reportError(error));
   useLayoutEffect(() => {
     document.title = `${shown?.title ?? 'Not found'} · Orrery`;
     scrollTo(0, 0);
@@ -79,6 +84,7 @@ function Console() {
         <Button kind="quiet" onClick={toggleTheme}>
           {useStore(theme) === 'dark' ? 'Light theme' : 'Dark theme'}
         </Button>
+        <SignInButton />
       </header>
       <main class="stack">
         {account.data && !account.error && <Trouble topology={account.data.topology} />}
@@ -96,45 +102,10 @@ function Console() {
         )}
       </main>
       <Dialog />
+      <SignInForm />
       <Tasks />
     </>
   );
 }
 
-function App() {
-  const { isNeeded, key: refusedKey } = useStore(signIn);
-  const [key, setKey] = useState('');
-  if (!isNeeded) return <Console />;
-  const submit = (event: Event) => {
-    event.preventDefault();
-    signIn.set({ key: key.trim() });
-    refresh();
-  };
-  return (
-    <main>
-      <form class="card stack sign-in" onSubmit={submit}>
-        <Heading
-          title="Sign in to Orrery"
-          text="Enter the account's primary or secondary key. It stays in this tab's memory."
-        />
-        <label class="field">
-          Key
-          <input
-            type="password"
-            required
-            pattern="\s*[A-Za-z0-9+\/=]+\s*"
-            title="A Base64 key"
-            value={key}
-            onInput={(event) => setKey(event.currentTarget.value)}
-          />
-        </label>
-        {refusedKey && <Problem error={new Error('The server did not accept that key.')} />}
-        <button type="submit" class="primary">
-          Sign in
-        </button>
-      </form>
-    </main>
-  );
-}
-
-render(<App />, document.getElementById('console') ?? document.body);
+render(<Console />, document.getElementById('console') ?? document.body);

@@ -1,8 +1,8 @@
 /** The server keeps no backups: `orrery backup` pulls them. This page shows what the server knows of them. */
-import { manage, tolerate } from '../api/http.ts';
+import { manage, serverRoot, tolerate } from '../api/http.ts';
 import { resourceId } from '../api/provider.ts';
 import type { Endpoints } from '../api/types.ts';
-import { type AuditEntry, loadAudit, serverRoot } from '../operations/audit-log.tsx';
+import { type AuditEntry, loadAudit } from '../operations/audit-log.tsx';
 import { Time } from '../operations/time.tsx';
 import { formatBytes } from '../ui/format.ts';
 import { Badge, Card, Empty, Loaded, Table } from '../ui/parts.tsx';
@@ -92,7 +92,7 @@ export function Backups({ topology: { account } }: PageProps) {
                 text={
                   runs
                     ? 'The latest page of the audit log names no backup of this account.'
-                    : 'This list comes from the audit log, which a read-only key may not read.'
+                    : 'This list comes from the audit log, which this key may not read.'
                 }
               />
             )

@@ -1,5 +1,5 @@
 /** Requests to the management listener. Paths are relative, so the console also works below a prefix. */
-import { Store } from '../ui/state.ts';
+import { type Route, route, Store } from '../ui/state.ts';
 import { parseJson } from './json.ts';
 
 export class ApiError extends Error {
@@ -17,8 +17,8 @@ export interface Reply<T> {
   readonly headers: Headers;
 }
 
-/** The key that the user signed in with. It is kept in memory only. */
-export const signIn = new Store<{ key?: string; isNeeded?: boolean }>({});
+/** The key that the user signed in with, in memory only. `isFurther`: it is a key of a further account. */
+export const signIn = new Store<{ key?: string; isFurther?: boolean }>({});
 
 const THROTTLED_ATTEMPTS_MAX = 30;
 let clockOffsetMs = 0;
@@ -42,7 +42,8 @@ export async function send<T>(
   const headers = new Headers({ 'content-type': 'application/json', ...extraHeaders });
   // Keeps the server from opening the browser's password dialog over the sign-in form.
   headers.set('x-requested-with', 'console');
-  if (signIn.value.key) headers.set('authorization', `Bearer ${signIn.value.key}`);
+  if (signIn.value.key && !headers.has('authorization'))
+    headers.set('authorization', `Bearer ${signIn.value.key}`);
   for (let attempt = 1; ; attempt++) {
     const response = await fetch(path, {
       method,
@@ -89,13 +90,41 @@ export function tolerate(status: number): (error: unknown) => null {
   };
 }
 
-/** A rejection handler that shows the sign-in form after a 401. */
-export function askForSignIn(error: unknown): never {
-  if (hasStatus(error, 401)) signIn.set({ ...signIn.value, isNeeded: true });
-  throw error;
+/** While the sign-in form is open: the function that closes it. */
+export const signInForm = new Store<((isSignedIn: boolean) => void) | undefined>(undefined);
+let asking: Promise<boolean> | undefined;
+/** Where the user has last cancelled the form. The polls of that page must not open it again. */
+let declinedAt: Route | undefined;
+
+/** Opens the sign-in form above the page. False if the user cancels it. */
+export function askForSignIn(): Promise<boolean> {
+  asking ??= new Promise((resolve) =>
+    signInForm.set((isSignedIn) => {
+      asking = undefined;
+      declinedAt = isSignedIn ? undefined : route.value;
+      signInForm.set(undefined);
+      resolve(isSignedIn);
+    }),
+  );
+  return asking;
+}
+
+/** After a 401, lets the user sign in, and then repeats the call. */
+export async function withSignIn<T>(call: () => Promise<T>): Promise<T> {
+  const before = signIn.value;
+  try {
+    return await call();
+  } catch (error) {
+    if (!hasStatus(error, 401) || declinedAt === route.value) throw error;
+    if (signIn.value === before && !(await askForSignIn())) throw error;
+    return call();
+  }
 }
 
 /** Calls the management API. */
 export async function manage<T>(method: string, path: string, body?: unknown): Promise<T> {
-  return (await send<T>(method, path, body).catch(askForSignIn)).body;
+  return (await withSignIn(() => send<T>(method, path, body))).body;
 }
+
+/** Where the server's own routes begin, and those of its default account. */
+export const serverRoot = () => location.pathname.replace(/(\/subscriptions\/.*|\/[^/]*)$/, '');

@@ -3,7 +3,7 @@ import { type RowOutcome, writeInBulk } from './bulk.ts';
 import { hasStatus, tolerate } from './http.ts';
 import { type Item, isItem, parseItem, storedItem } from './json.ts';
 import { compact } from './json-text.ts';
-import { type HeaderMap, pathOf, sql } from './sql.ts';
+import { type HeaderMap, type Path, pathOf, readPage, sql } from './sql.ts';
 import type { Container } from './types.ts';
 
 type Keyed = Pick<Container, 'database' | 'container' | 'partitionKey'>;
@@ -45,15 +45,31 @@ export function explainStale(error: unknown): never {
   throw new Error(STALE_MESSAGE);
 }
 
+/** Ids that the server or the browser would not take in a path. Their items are addressed by `_self`. */
+const UNADDRESSABLE = /[/\\?#%]| $|^\.\.?$/;
+
+function itemPath(container: Keyed, { id, _self }: Item): Path {
+  const isBySelf = UNADDRESSABLE.test(String(id)) && typeof _self === 'string';
+  return isBySelf ? _self.split('/').filter(Boolean) : pathOf(container, 'docs', String(id));
+}
+
 /** Null if the region does not have the item. */
-export function readItem(
+export async function readItem(
   region: string,
   container: Keyed,
   id: string,
   key: string,
   headers?: HeaderMap,
 ): Promise<Item | null> {
-  return sql(region, 'GET', pathOf(container, 'docs', id), undefined, { ...keyHeader(key), ...headers }).then(
+  const options = {
+    query: `SELECT c.id, c._self FROM c WHERE c.id = ${JSON.stringify(id)}`,
+    headers: { ...keyHeader(key), ...headers },
+  };
+  const [item] = UNADDRESSABLE.test(id)
+    ? (await readPage(region, pathOf(container, 'docs'), options)).rows
+    : [{ id }];
+  if (item === undefined) return null;
+  return sql(region, 'GET', itemPath(container, item), undefined, options.headers).then(
     ({ text }) => storedItem(text),
     tolerate(404),
   );
@@ -69,7 +85,7 @@ export async function saveItem(
   const [item, body] = [parseItem(text), new Blob([compact(text)])];
   const headers = keyHeader(keyOf(container, base ?? item));
   const saving = base
-    ? sql(region, 'PUT', pathOf(container, 'docs', String(base.id)), body, { ...headers, ...ifMatch(base) })
+    ? sql(region, 'PUT', itemPath(container, base), body, { ...headers, ...ifMatch(base) })
     : sql(region, 'POST', pathOf(container, 'docs'), body, headers);
   return storedItem((await saving.catch(explainStale)).text);
 }
@@ -101,7 +117,5 @@ export function upsertItems(region: string, container: Keyed, items: Item[]): Pr
 /** Deletes the item if this version is still current. */
 export async function deleteItem(region: string, container: Keyed, item: Item): Promise<void> {
   const headers = { ...keyHeader(keyOf(container, item)), ...ifMatch(item) };
-  await sql(region, 'DELETE', pathOf(container, 'docs', String(item.id)), undefined, headers).catch(
-    explainStale,
-  );
+  await sql(region, 'DELETE', itemPath(container, item), undefined, headers).catch(explainStale);
 }

@@ -1,5 +1,5 @@
 /** The resource-provider API, for this account. */
-import { askForSignIn, manage, send, signIn, sleep, tolerate } from './http.ts';
+import { manage, send, signIn, sleep, tolerate, withSignIn } from './http.ts';
 import type { Endpoints } from './types.ts';
 
 /** The published key of the Azure Cosmos DB emulator, which a server without `--key` uses. */
@@ -24,7 +24,7 @@ export async function provider<T>(method: string, path: string, body?: unknown):
 
 /** The same for any resource id. */
 export async function providerAt<T>(method: string, id: string, body?: unknown): Promise<T> {
-  const reply = await send<T>(method, `${id}?${API_VERSION}`, body).catch(askForSignIn);
+  const reply = await withSignIn(() => send<T>(method, `${id}?${API_VERSION}`, body));
   const operation = reply.headers.get('azure-asyncoperation');
   if (operation !== null) await awaitOperation(new URL(operation));
   return reply.body;
@@ -42,7 +42,7 @@ async function awaitOperation({ pathname, search }: URL): Promise<void> {
 /** All accounts of this account's subscription. */
 export async function listAccounts(): Promise<{ id: string; name: string }[]> {
   const subscription = (await resourceId())?.split('/resourceGroups/')[0];
-  if (subscription === undefined) return [];
+  if (subscription === undefined || signIn.value.isFurther) return [];
   const path = `${subscription}/providers/Microsoft.DocumentDB/databaseAccounts?${API_VERSION}`;
   return (await manage<{ value: { id: string; name: string }[] }>('GET', path)).value;
 }
@@ -51,7 +51,8 @@ export type Keys = Record<string, string> & { primaryMasterKey: string };
 
 /** `primaryMasterKey` is the key to sign with: for a user who may only read, a read-only one. */
 export async function listKeys(): Promise<Keys> {
-  if ((await resourceId()) === undefined) return { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
+  if ((await resourceId()) === undefined || signIn.value.isFurther)
+    return { primaryMasterKey: signIn.value.key ?? WELL_KNOWN_KEY };
   const all = await provider<Keys>('POST', '/listKeys').catch(tolerate(403));
   if (all) return all;
   const readOnly = await provider<{ primaryReadonlyMasterKey: string }>('POST', '/readonlykeys');

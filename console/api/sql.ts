@@ -4,7 +4,7 @@ import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
 import { utf8ToBytes } from '@noble/hashes/utils.js';
 import type { CqlColumn } from '../../src/cli/files/csv/cql-csv.ts';
-import { askForSignIn, hasStatus, type Reply, send, serverDate } from './http.ts';
+import { hasStatus, type Reply, send, serverDate, signIn, withSignIn } from './http.ts';
 import type { Item } from './json.ts';
 import { listKeys } from './provider.ts';
 import type { Api, Container, ContainerName, Topology } from './types.ts';
@@ -22,6 +22,9 @@ export interface Page<Row = unknown> {
 }
 
 let cachedKey: string | undefined;
+signIn.listeners.add(() => {
+  cachedKey = undefined;
+});
 
 function sign(key: string, method: string, path: Path): HeaderMap {
   const isFeed = path.length % 2 === 1;
@@ -58,12 +61,14 @@ export async function sql<T = Item>(
       ...headers,
     });
   };
-  return attempt().catch((error) => {
-    if (!hasStatus(error, 401)) throw error;
-    // The key may have been regenerated.
-    cachedKey = undefined;
-    return attempt().catch(askForSignIn);
-  });
+  return withSignIn(() =>
+    attempt().catch((error) => {
+      if (!hasStatus(error, 401)) throw error;
+      // The key may have been regenerated.
+      cachedKey = undefined;
+      return attempt();
+    }),
+  );
 }
 
 export function pathOf({ database, container }: ContainerName, ...rest: string[]): Path {

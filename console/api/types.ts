@@ -77,6 +77,8 @@ export interface Topology {
   faults: Fault[] | null;
   /** The names of the rules that fire. */
   firingAlerts: string[];
+  /** Empty on a single server. `shards` are those that the node leads. */
+  nodes: { address: string; region: string; isLive: boolean; isCoordinator: boolean; shards: number[] }[];
 }
 
 export interface ContainerName {

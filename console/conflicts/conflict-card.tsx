@@ -1,4 +1,3 @@
-import { useState } from 'preact/hooks';
 import { type Item, itemText, parseItem } from '../api/json.ts';
 import type { ItemSource } from '../explorer/item-source.ts';
 import { ask } from '../ui/dialog.tsx';
@@ -7,6 +6,7 @@ import { Editor } from '../ui/editor.tsx';
 import { formatMs, formatTime } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, type Tone } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
+import { useDraft } from './drafts.ts';
 import { HiddenItem } from './hidden-item.tsx';
 import {
   type Conflict,
@@ -37,7 +37,6 @@ interface Props {
 
 export function ConflictCard(props: Props) {
   const { source, conflict } = props;
-  const [merge, setMerge] = useState<Merge>();
   const loading = useLoad(() => decodeVersions(source, conflict), [conflict.details.winner?.content]);
   return (
     <Loaded from={loading}>
@@ -45,41 +44,30 @@ export function ConflictCard(props: Props) {
         conflict.details.rule === 'uniqueKey' && versions.loser ? (
           <HiddenItem source={source} conflict={conflict} item={versions.loser} />
         ) : (
-          <Comparison {...props} versions={versions} merge={merge} setMerge={setMerge} />
+          <Comparison {...props} versions={versions} />
         )
       }
     </Loaded>
   );
 }
 
-/** A merge in the editor, and the versions that the user began it from. */
-interface Merge {
-  text: string;
-  from: Versions;
-}
-
-interface ComparisonProps extends Props {
-  versions: Versions;
-  merge: Merge | undefined;
-  setMerge(merge: Merge | undefined): void;
-}
-
-function Comparison({ source, conflict, path, versions, merge, setMerge }: ComparisonProps) {
+function Comparison({ source, conflict, path, versions }: Props & { versions: Versions }) {
+  const [merge, setMerge] = useDraft(source, conflict);
   const { details } = conflict;
   const { api } = source.scope;
   const { winner, loser } = versions;
   const [winning, losing] = [itemText(winner), itemText(loser)];
   const shown = winner ?? loser ?? (api === 'sql' ? parseItem(conflict.content) : null);
   const { id, key } = shown ? source.addressOf(shown) : { id: 'Deleted item', key: '' };
-  const choice =
-    (action: string, warning: string, outcome: Item | string | null, from = versions) =>
-    () =>
-      ask({
-        title: `${action}?`,
-        text: warning,
-        action,
-        run: () => resolve(source, conflict, from, outcome),
-      });
+  const choice = (action: string, warning: string, outcome: Item | string | null) => () =>
+    ask({
+      title: `${action}?`,
+      text: warning,
+      action,
+      run: () => resolve(source, conflict, versions, outcome).then(() => setMerge(undefined)),
+    });
+  const mergeFrom = (text: string) => setMerge({ text, winner: winning });
+  const isOutdated = merge !== undefined && merge.winner !== winning;
   return (
     <Card title={id} actions={api === 'sql' && <small class="muted">Partition key {key.slice(1, -1)}</small>}>
       <p>{explain(details, path)}</p>
@@ -95,6 +83,15 @@ function Comparison({ source, conflict, path, versions, merge, setMerge }: Compa
       </div>
       {merge ? (
         <>
+          {isOutdated && (
+            <div class="notice warn row" role="status">
+              <span class="grow outdated">
+                The winner has changed since you began this merge. It is shown above.
+              </span>
+              <Button onClick={() => mergeFrom(merge.text)}>Keep my text</Button>
+              <Button onClick={() => mergeFrom(draftMerge(api, versions))}>Begin again</Button>
+            </div>
+          )}
           <Editor
             label="Merged item"
             language="json"
@@ -104,13 +101,8 @@ function Comparison({ source, conflict, path, versions, merge, setMerge }: Compa
           <div class="row">
             <Button
               kind="primary"
-              disabled={!merge.text}
-              onClick={choice(
-                'Save the merge',
-                'It replaces both versions in every region.',
-                merge.text,
-                merge.from,
-              )}
+              disabled={!merge.text || isOutdated}
+              onClick={choice('Save the merge', 'It replaces both versions in every region.', merge.text)}
             >
               Save the merge
             </Button>
@@ -129,9 +121,7 @@ function Comparison({ source, conflict, path, versions, merge, setMerge }: Compa
           >
             Restore the loser
           </Button>
-          <Button onClick={() => setMerge({ text: draftMerge(api, versions), from: versions })}>
-            Edit a merge
-          </Button>
+          <Button onClick={() => mergeFrom(draftMerge(api, versions))}>Edit a merge</Button>
         </div>
       )}
     </Card>

@@ -1,10 +1,10 @@
-import { useState } from 'preact/hooks';
 import { type Item, itemText } from '../api/json.ts';
 import type { ItemSource } from '../explorer/item-source.ts';
 import { ask } from '../ui/dialog.tsx';
 import { Editor } from '../ui/editor.tsx';
 import { formatTime } from '../ui/format.ts';
 import { Badge, Button, Card } from '../ui/parts.tsx';
+import { useDraft } from './drafts.ts';
 import { type Conflict, resolve } from './versions.ts';
 
 /** An item that has lost a unique value to another. It can return only with a value that is free. */
@@ -17,7 +17,8 @@ export function HiddenItem({
   conflict: Conflict;
   item: Item;
 }) {
-  const [text, setText] = useState(itemText(item));
+  const [draft, setDraft] = useDraft(source, conflict);
+  const text = draft?.text ?? itemText(item);
   const { id, key } = source.addressOf(item);
   const { region, timeMs } = conflict.details;
   const choice = (action: string, warning: string, outcome: string | null) => () =>
@@ -25,7 +26,8 @@ export function HiddenItem({
       title: `${action}?`,
       text: warning,
       action,
-      run: () => resolve(source, conflict, { winner: null, loser: item }, outcome),
+      run: () =>
+        resolve(source, conflict, { winner: null, loser: item }, outcome).then(() => setDraft(undefined)),
     });
   return (
     <Card
@@ -41,7 +43,12 @@ export function HiddenItem({
         <strong>{region ?? 'Unknown region'}</strong>
         <small class="muted">{formatTime(timeMs)}</small>
       </div>
-      <Editor label="Hidden item" language="json" value={text} onChange={setText} />
+      <Editor
+        label="Hidden item"
+        language="json"
+        value={text}
+        onChange={(value) => setDraft({ text: value })}
+      />
       <div class="row">
         <Button
           kind="primary"

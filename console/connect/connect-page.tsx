@@ -9,7 +9,7 @@ import { route, setParams, useLoad, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
 import { otherPrograms } from './other-languages.ts';
 import { snippetsFor, trustLinesFor } from './snippets.ts';
-import { Welcome } from './welcome.tsx';
+import { LateSampleData, LoadSampleData, Welcome } from './welcome.tsx';
 
 const KEY_KINDS = {
   primary: 'Primary',
@@ -59,11 +59,17 @@ export function ConnectPage(props: { topology: Topology; overview: Overview }) {
           onChange={(name) => setParams({ region: name })}
         />
         <Button onClick={() => setRevealed(!isRevealed)}>{isRevealed ? 'Hide keys' : 'Show keys'}</Button>
+        <LateSampleData {...props} />
       </Heading>
       <Loaded from={loading}>
         {([endpoints, keys]) => (
           <>
-            <Snippets endpoints={endpoints} secret={keys.primaryMasterKey} isRevealed={isRevealed} />
+            <Snippets
+              {...props}
+              endpoints={endpoints}
+              secret={keys.primaryMasterKey}
+              isRevealed={isRevealed}
+            />
             {endpoints.endpoint && <TrustList endpoint={endpoints.endpoint} />}
             <KeyList keys={keys} isRevealed={isRevealed} />
           </>
@@ -74,24 +80,38 @@ export function ConnectPage(props: { topology: Topology; overview: Overview }) {
 }
 
 function Snippets({
+  topology,
+  overview,
   endpoints,
   secret,
   isRevealed,
 }: {
+  topology: Topology;
+  overview: Overview;
   endpoints: Endpoints;
   secret: string;
   isRevealed: boolean;
 }) {
   const { params } = useStore(route);
-  const place = endpoints.regions?.find(({ name }) => name === params.region) ?? endpoints;
-  const snippets = snippetsFor(place, secret);
+  const region = endpoints.regions?.find(({ name }) => name === params.region);
+  // Any NoSQL container can serve as a graph.
+  const [graph] = ['gremlin', 'sql'].flatMap((api) => overview.containers.filter((one) => one.api === api));
+  const target = {
+    ...(region ?? (params.region ? {} : endpoints)),
+    key: secret,
+    isRegional: region !== undefined,
+    graph: `/dbs/${graph?.database}/colls/${graph?.container}`,
+  };
+  const snippets = snippetsFor(target);
   const snippet = snippets.find(({ api }) => api === params.api) ?? snippets[0];
   if (snippet === undefined) return <Empty title="This endpoint is not available now" />;
   const programs = Object.entries({
     'Node.js': snippet.code,
-    ...otherPrograms(snippet.api, snippet.connection, place, secret),
+    ...otherPrograms(snippet.api, snippet.connection, target),
   });
   const [language = '', code = ''] = programs.find(([name]) => name === params.language) ?? programs[0] ?? [];
+  const writes = !['cassandra', 'gremlin'].includes(snippet.api);
+  const isReadOnly = topology.regions.some(({ name, role }) => name === region?.name && role === 'read');
   const masked = (text: string) =>
     isRevealed ? text : text.replaceAll(secret, MASK).replaceAll(encodeURIComponent(secret), MASK);
   return (
@@ -108,15 +128,31 @@ function Snippets({
       >
         <pre>{masked(snippet.connection)}</pre>
       </Card>
-      <Card title="First program" actions={<Copy what="the snippet" text={code} />}>
-        <Tabs
-          label="Language"
-          value={language}
-          options={programs.map(([name]) => name)}
-          onChange={(name) => setParams({ language: name })}
-        />
-        <pre>{masked(code)}</pre>
-      </Card>
+      {snippet.api === 'gremlin' && graph === undefined ? (
+        <div class="card">
+          <Empty
+            title="There is no graph yet"
+            text="A Gremlin client signs in to a graph, and cannot create one. Load the sample data, or create a container on the Data page."
+          >
+            <LoadSampleData topology={topology} />
+          </Empty>
+        </div>
+      ) : (
+        <Card title="First program" actions={<Copy what="the snippet" text={code} />}>
+          <Tabs
+            label="Language"
+            value={language}
+            options={programs.map(([name]) => name)}
+            onChange={(name) => setParams({ language: name })}
+          />
+          {isReadOnly && writes && (
+            <p class="notice warn">
+              {params.region} only reads, and this program writes. Choose another endpoint to run it.
+            </p>
+          )}
+          <pre>{masked(code)}</pre>
+        </Card>
+      )}
     </>
   );
 }

@@ -1,146 +1,184 @@
 /** A first program for each API in C#, Python and Java. */
-import type { Api, Endpoint } from '../api/types.ts';
+import type { Api } from '../api/types.ts';
+import type { Target } from './snippets.ts';
 
 const quote = JSON.stringify;
-const GRAPH = '"/dbs/sample_graph/colls/planets"';
 
 type Programs = Record<'C#' | 'Python' | 'Java', string>;
 
-function noSql(endpoint: string, key: string): Programs {
+const dotnet = (...names: string[]) =>
+  `// dotnet new console; ${names.map((name) => `dotnet add package ${name}`).join('; ')}
+// Save as Program.cs, and run: dotnet run`;
+const pip = (name: string) => `# pip install ${name}\n# Save as app.py, and run: python app.py`;
+const maven = (name: string) =>
+  `// Needs Java 25, and in lib/ the jars of ${name} and its dependencies
+// Save as App.java, and run: java -cp "lib/*" App.java`;
+
+function noSql({ endpoint = '', key, isRegional }: Target): Programs {
   // The Java client always uses TLS, and with preferred regions refuses an IP address.
   const secure = endpoint.replace(/^http:/, 'https:').replace('//127.0.0.1', '//localhost');
+  const staying = (setting: string) => (isRegional ? setting : '');
   return {
-    'C#': `// dotnet add package Microsoft.Azure.Cosmos; dotnet add package Newtonsoft.Json
+    'C#': `${dotnet('Microsoft.Azure.Cosmos', 'Newtonsoft.Json')}
 using Microsoft.Azure.Cosmos;
 
-using var client = new CosmosClient(${quote(endpoint)}, ${quote(key)});
+using var client = new CosmosClient(${quote(endpoint)}, ${quote(key)}${staying(',\n    new CosmosClientOptions { LimitToEndpoint = true }')});
 Database database = await client.CreateDatabaseIfNotExistsAsync("shop");
 Container orders = await database.CreateContainerIfNotExistsAsync("orders", "/id");
-await orders.UpsertItemAsync(new { id = "1", total = 42 });`,
-    Python: `# pip install azure-cosmos
+var order = await orders.UpsertItemAsync(new { id = "1", total = 42 });
+Console.WriteLine($"total: {order.Resource.total}");`,
+    Python: `${pip('azure-cosmos')}
 from azure.cosmos import CosmosClient, PartitionKey
 
-client = CosmosClient(${quote(endpoint)}, ${quote(key)})
+client = CosmosClient(${quote(endpoint)}, ${quote(key)}${staying(', enable_endpoint_discovery=False')})
 database = client.create_database_if_not_exists("shop")
 orders = database.create_container_if_not_exists("orders", PartitionKey("/id"))
-orders.upsert_item({"id": "1", "total": 42})`,
-    Java: `// com.azure:azure-cosmos
+orders.upsert_item({"id": "1", "total": 42})
+print("total:", orders.read_item("1", "1")["total"])`,
+    Java: `${maven('com.azure:azure-cosmos')}
+// Trust the certificate first, as shown below
 import com.azure.cosmos.CosmosClientBuilder;
-import java.util.Map;
+import com.azure.cosmos.models.PartitionKey;
 
-try (var client = new CosmosClientBuilder().endpoint(${quote(secure)}).key(${quote(key)}).buildClient()) {
-    client.createDatabaseIfNotExists("shop");
-    client.getDatabase("shop").createContainerIfNotExists("orders", "/id");
-    client.getDatabase("shop").getContainer("orders").upsertItem(Map.of("id", "1", "total", 42));
+void main() {
+    var builder = new CosmosClientBuilder().endpoint(${quote(secure)}).key(${quote(key)});
+    try (var client = builder${staying('.endpointDiscoveryEnabled(false)')}.buildClient()) {
+        client.createDatabaseIfNotExists("shop");
+        client.getDatabase("shop").createContainerIfNotExists("orders", "/id");
+        var orders = client.getDatabase("shop").getContainer("orders");
+        orders.upsertItem(Map.of("id", "1", "total", 42));
+        IO.println("total: " + orders.readItem("1", new PartitionKey("1"), Map.class).getItem().get("total"));
+    }
 }`,
   };
 }
 
 function mongo(connection: string): Programs {
   return {
-    'C#': `// dotnet add package MongoDB.Driver
+    'C#': `${dotnet('MongoDB.Driver')}
 using MongoDB.Bson;
 using MongoDB.Driver;
 
 var client = new MongoClient(${quote(connection)});
 var posts = client.GetDatabase("blog").GetCollection<BsonDocument>("posts");
-await posts.InsertOneAsync(new BsonDocument("title", "Hello"));`,
-    Python: `# pip install pymongo
+await posts.InsertOneAsync(new BsonDocument("title", "Hello"));
+Console.WriteLine($"posts: {await posts.CountDocumentsAsync(new BsonDocument())}");`,
+    Python: `${pip('pymongo')}
 from pymongo import MongoClient
 
 with MongoClient(${quote(connection)}) as client:
-    client.blog.posts.insert_one({"title": "Hello"})`,
-    Java: `// org.mongodb:mongodb-driver-sync
+    client.blog.posts.insert_one({"title": "Hello"})
+    print("posts:", client.blog.posts.count_documents({}))`,
+    Java: `${maven('org.mongodb:mongodb-driver-sync')}
 import com.mongodb.client.MongoClients;
 import org.bson.Document;
 
-try (var client = MongoClients.create(${quote(connection)})) {
-    client.getDatabase("blog").getCollection("posts").insertOne(new Document("title", "Hello"));
+void main() {
+    try (var client = MongoClients.create(${quote(connection)})) {
+        var posts = client.getDatabase("blog").getCollection("posts");
+        posts.insertOne(new Document("title", "Hello"));
+        IO.println("posts: " + posts.countDocuments());
+    }
 }`,
   };
 }
 
-function cassandra({ apis }: Endpoint, key: string): Programs {
+function cassandra({ apis, key }: Target): Programs {
   const { contactPoint = '', localDataCenter, username, tls } = apis?.cassandra ?? {};
   const [, host = '', port] = /^\[?(.*?)\]?:(\d+)$/.exec(contactPoint) ?? [];
   const user = `${quote(username)}, ${quote(key)}`;
   const query = '"SELECT keyspace_name FROM system_schema.keyspaces"';
   return {
-    'C#': `// dotnet add package CassandraCSharpDriver
+    'C#': `${dotnet('CassandraCSharpDriver')}
 using Cassandra;
 
 using var cluster = Cluster.Builder().AddContactPoint(${quote(host)}).WithPort(${port})
     .WithCredentials(${user})${tls ? '.WithSSL()' : ''}.Build();
-foreach (var row in cluster.Connect().Execute(${query})) Console.WriteLine(row[0]);`,
-    Python: `# pip install cassandra-driver
+foreach (var row in cluster.Connect().Execute(${query})) Console.WriteLine($"keyspace: {row[0]}");`,
+    Python: `${pip('cassandra-driver')}
 ${tls ? 'import ssl\n' : ''}from cassandra.auth import PlainTextAuthProvider
 from cassandra.cluster import Cluster
 
 user = PlainTextAuthProvider(${user})
 ${tls ? 'tls = ssl.create_default_context()\n' : ''}with Cluster([${quote(host)}], port=${port}, auth_provider=user${tls ? ', ssl_context=tls' : ''}) as cluster:
-    print(cluster.connect().execute(${query}).all())`,
-    Java: `// org.apache.cassandra:java-driver-core
+    for row in cluster.connect().execute(${query}):
+        print("keyspace:", row.keyspace_name)`,
+    Java: `${maven('org.apache.cassandra:java-driver-core')}
 import com.datastax.oss.driver.api.core.CqlSession;
-import java.net.InetSocketAddress;
 
-try (var session = CqlSession.builder().addContactPoint(new InetSocketAddress(${quote(host)}, ${port}))
-        .withLocalDatacenter(${quote(localDataCenter)})${tls ? '.withSslContext(javax.net.ssl.SSLContext.getDefault())' : ''}
-        .withAuthCredentials(${user}).build()) {
-    session.execute(${query}).forEach(row -> System.out.println(row.getString(0)));
+void main() throws Exception {
+    try (var session = CqlSession.builder().addContactPoint(new InetSocketAddress(${quote(host)}, ${port}))
+            .withLocalDatacenter(${quote(localDataCenter)})${tls ? '.withSslContext(javax.net.ssl.SSLContext.getDefault())' : ''}
+            .withAuthCredentials(${user}).build()) {
+        for (var row : session.execute(${query}))
+            IO.println("keyspace: " + row.getString(0));
+    }
 }`,
   };
 }
 
-function gremlin(url: string, key: string): Programs {
+function gremlin(url: string, target: Target): Programs {
   const { hostname, port, protocol } = new URL(url);
   const isSecure = protocol === 'wss:';
   const [host, number] = [quote(hostname), port || (isSecure ? 443 : 80)];
+  const [graph, key] = [quote(target.graph), quote(target.key)];
   return {
-    'C#': `// dotnet add package Gremlin.Net
+    'C#': `${dotnet('Gremlin.Net')}
 using Gremlin.Net.Driver;
 
-using var client = new GremlinClient(new GremlinServer(${host}, ${number}, ${isSecure}, ${GRAPH}, ${quote(key)}));
-Console.WriteLine(await client.SubmitWithSingleResultAsync<long>("g.V().count()"));`,
-    Python: `# pip install gremlinpython
+using var client = new GremlinClient(new GremlinServer(${host}, ${number}, ${isSecure}, ${graph}, ${key}));
+var count = await client.SubmitWithSingleResultAsync<long>("g.V().count()");
+Console.WriteLine($"vertices: {count}");`,
+    Python: `${pip('gremlinpython')}
 from gremlin_python.driver.client import Client
 
-client = Client(${quote(url)}, "g", username=${GRAPH}, password=${quote(key)})
-print(client.submit("g.V().count()").all().result())
+client = Client(${quote(url)}, "g", username=${graph}, password=${key})
+print("vertices:", client.submit("g.V().count()").all().result()[0])
 client.close()`,
-    Java: `// org.apache.tinkerpop:gremlin-driver
+    Java: `${maven('org.apache.tinkerpop:gremlin-driver')}
 import org.apache.tinkerpop.gremlin.driver.Cluster;
 
-var cluster = Cluster.build(${host}).port(${number}).enableSsl(${isSecure}).credentials(${GRAPH}, ${quote(key)}).create();
-System.out.println(cluster.connect().submit("g.V().count()").one().getLong());
-cluster.close();`,
+void main() {
+    var cluster = Cluster.build(${host}).port(${number}).enableSsl(${isSecure}).credentials(${graph}, ${key}).create();
+    IO.println("vertices: " + cluster.connect().submit("g.V().count()").one().getLong());
+    cluster.close();
+}`,
   };
 }
 
 function table(connection: string): Programs {
   return {
-    'C#': `// dotnet add package Azure.Data.Tables
+    'C#': `${dotnet('Azure.Data.Tables')}
 using Azure.Data.Tables;
 
 var client = new TableClient(${quote(connection)}, "orders");
 await client.CreateIfNotExistsAsync();
-await client.UpsertEntityAsync(new TableEntity("eu", "1") { ["total"] = 42 });`,
-    Python: `# pip install azure-data-tables
+await client.UpsertEntityAsync(new TableEntity("eu", "1") { ["total"] = 42 });
+TableEntity order = await client.GetEntityAsync<TableEntity>("eu", "1");
+Console.WriteLine("total: " + order["total"]);`,
+    Python: `${pip('azure-data-tables')}
 from azure.data.tables import TableServiceClient
 
 service = TableServiceClient.from_connection_string(${quote(connection)})
-service.create_table_if_not_exists("orders").upsert_entity({"PartitionKey": "eu", "RowKey": "1", "total": 42})`,
-    Java: `// com.azure:azure-data-tables
+orders = service.create_table_if_not_exists("orders")
+orders.upsert_entity({"PartitionKey": "eu", "RowKey": "1", "total": 42})
+print("total:", orders.get_entity("eu", "1")["total"])`,
+    Java: `${maven('com.azure:azure-data-tables')}
 import com.azure.data.tables.TableServiceClientBuilder;
 import com.azure.data.tables.models.TableEntity;
 
-var service = new TableServiceClientBuilder().connectionString(${quote(connection)}).buildClient();
-service.createTableIfNotExists("orders");
-service.getTableClient("orders").upsertEntity(new TableEntity("eu", "1").addProperty("total", 42));`,
+void main() {
+    var service = new TableServiceClientBuilder().connectionString(${quote(connection)}).buildClient();
+    service.createTableIfNotExists("orders");
+    var orders = service.getTableClient("orders");
+    orders.upsertEntity(new TableEntity("eu", "1").addProperty("total", 42));
+    IO.println("total: " + orders.getEntity("eu", "1").getProperty("total"));
+}`,
   };
 }
 
-export function otherPrograms(api: Api, connection: string, place: Endpoint, key: string): Programs {
-  if (api === 'sql') return noSql(place.endpoint ?? '', key);
-  if (api === 'cassandra') return cassandra(place, key);
-  return api === 'gremlin' ? gremlin(connection, key) : { mongo, table }[api](connection);
+export function otherPrograms(api: Api, connection: string, target: Target): Programs {
+  if (api === 'sql') return noSql(target);
+  if (api === 'cassandra') return cassandra(target);
+  return api === 'gremlin' ? gremlin(connection, target) : { mongo, table }[api](connection);
 }

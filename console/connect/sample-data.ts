@@ -2,7 +2,7 @@
 import { manage } from '../api/http.ts';
 import { upsertItem } from '../api/items.ts';
 import { runStatement } from '../api/sql.ts';
-import { API_NAMES, type Api, type Endpoints } from '../api/types.ts';
+import { API_NAMES, type Api, type Endpoints, type Overview } from '../api/types.ts';
 import { createContainer } from '../explorer/catalog-actions.ts';
 import { runOnTable } from '../explorer/table-entities.ts';
 import { navigate } from '../ui/state.ts';
@@ -62,12 +62,24 @@ async function loadInto(region: string, api: Api): Promise<void> {
   }
 }
 
+const hasSample = ({ containers }: Overview, api: Api) =>
+  containers.some(({ database, container }) => database === DATABASES[api] && container === 'planets');
+
+export const lacksSampleData = (overview: Overview): boolean =>
+  !(Object.keys(DATABASES) as Api[]).every((api) => hasSample(overview, api));
+
+/** Leaves the containers that exist as they are. */
 export async function loadSampleData(region: string, report: Report): Promise<void> {
+  const overview = await manage<Overview>('GET', 'overview');
   const { apis = {} } = await manage<Endpoints>('GET', 'apis');
   for (const api of ['sql', ...Object.keys(apis)] as Api[]) {
+    if (hasSample(overview, api)) continue;
     report(`${API_NAMES[api]}…`);
     await loadInto(region, api);
   }
   report('Done');
+}
+
+export function showSampleData(): void {
   navigate('data', { database: DATABASES.sql, container: 'planets' });
 }

@@ -7,70 +7,97 @@ export interface Snippet {
   code: string;
 }
 
-const quote = JSON.stringify;
+/** What a program connects to. */
+export interface Target extends Endpoint {
+  /** In place of whatever key the server printed. */
+  key: string;
+  /** The endpoint is that of one region, from which a NoSQL client must not move to the first one. */
+  isRegional: boolean;
+  /** As `/dbs/DATABASE/colls/CONTAINER`. The Gremlin API cannot create one. */
+  graph: string;
+}
 
-/** Snippets for the APIs that listen, with `key` in place of whatever key the server printed. */
-export function snippetsFor({ endpoint, apis = {} }: Endpoint, key: string): Snippet[] {
+const quote = JSON.stringify;
+const header = (name: string) => `// npm install ${name}\n// Save as app.mjs, and run: node app.mjs`;
+
+/** Snippets for the APIs that listen. */
+export function snippetsFor({ endpoint, apis = {}, key, isRegional, graph }: Target): Snippet[] {
   const { cassandra, gremlin } = apis;
   const sql = endpoint && `AccountEndpoint=${endpoint};AccountKey=${key};`;
   const mongo = apis.mongo?.replace(/:[^:@]*@/, `:${encodeURIComponent(key)}@`);
   const table = apis.table?.replace(/AccountKey=[^;]*/, `AccountKey=${key}`);
   const tls = cassandra?.tls ? '\n  sslOptions: {},' : '';
+  const policy = isRegional
+    ? '\n  connectionPolicy: { enableEndpointDiscovery: false }, // stays in this region'
+    : '';
   const snippets: Partial<Snippet>[] = [
     {
       api: 'sql',
       connection: sql,
-      code: `import { CosmosClient } from "@azure/cosmos";
+      code: `${header('@azure/cosmos')}
+import { CosmosClient } from "@azure/cosmos";
 
-const client = new CosmosClient(${quote(sql)});
+const client = new CosmosClient({
+  endpoint: ${quote(endpoint)},
+  key: ${quote(key)},${policy}
+});
 const { database } = await client.databases.createIfNotExists({ id: "shop" });
 const { container } = await database.containers.createIfNotExists({ id: "orders", partitionKey: "/id" });
-await container.items.upsert({ id: "1", total: 42 });`,
+await container.items.upsert({ id: "1", total: 42 });
+console.log("total:", (await container.item("1", "1").read()).resource.total);`,
     },
     {
       api: 'mongo',
       connection: mongo,
-      code: `import { MongoClient } from "mongodb";
+      code: `${header('mongodb')}
+import { MongoClient } from "mongodb";
 
 const client = new MongoClient(${quote(mongo)});
-await client.db("blog").collection("posts").insertOne({ title: "Hello" });
+const posts = client.db("blog").collection("posts");
+await posts.insertOne({ title: "Hello" });
+console.log("posts:", await posts.countDocuments());
 await client.close();`,
     },
     {
       api: 'cassandra',
       connection: cassandra?.contactPoint,
-      code: `import cassandra from "cassandra-driver";
+      code: `${header('cassandra-driver')}
+import cassandra from "cassandra-driver";
 
 const client = new cassandra.Client({
   contactPoints: [${quote(cassandra?.contactPoint)}],
   localDataCenter: ${quote(cassandra?.localDataCenter)},
   credentials: { username: ${quote(cassandra?.username)}, password: ${quote(key)} },${tls}
 });
-console.log((await client.execute("SELECT keyspace_name FROM system_schema.keyspaces")).rows);
+for (const row of await client.execute("SELECT keyspace_name FROM system_schema.keyspaces"))
+  console.log("keyspace:", row.keyspace_name);
 await client.shutdown();`,
     },
     {
       api: 'gremlin',
       connection: gremlin,
-      code: `import gremlin from "gremlin";
+      code: `${header('gremlin')}
+import gremlin from "gremlin";
 
-const graph = "/dbs/sample_graph/colls/planets"; // from the sample data
+const graph = ${quote(graph)};
 const client = new gremlin.driver.Client(${quote(gremlin)}, {
   authenticator: new gremlin.driver.auth.PlainTextSaslAuthenticator(graph, ${quote(key)}),
   mimeType: "application/vnd.gremlin-v2.0+json",
 });
-console.log((await client.submit("g.V().count()")).first());
+console.log("vertices:", (await client.submit("g.V().count()")).first());
 await client.close();`,
     },
     {
       api: 'table',
       connection: table,
-      code: `import { TableClient } from "@azure/data-tables";
+      code: `${header('@azure/data-tables')}
+import { TableClient } from "@azure/data-tables";
 
 const connection = ${quote(table)};
 const client = TableClient.fromConnectionString(connection, "orders", { allowInsecureConnection: true });
 await client.createTable();
-await client.upsertEntity({ partitionKey: "eu", rowKey: "1", total: 42 });`,
+await client.upsertEntity({ partitionKey: "eu", rowKey: "1", total: 42 });
+console.log("total:", (await client.getEntity("eu", "1")).total);`,
     },
   ];
   return snippets.filter((snippet): snippet is Snippet => snippet.connection !== undefined);

@@ -4,6 +4,7 @@ import { keyOf, readItem, saveItem, upsertItem } from '../api/items.ts';
 import { pathOf, readPage } from '../api/sql.ts';
 import type { Fault, Topology } from '../api/types.ts';
 import { createContainer } from '../explorer/catalog-actions.ts';
+import { homeOf } from '../map/homes.tsx';
 import { Button } from '../ui/parts.tsx';
 import { navigate, Store, useStore } from '../ui/state.ts';
 import { perform } from '../ui/tasks.tsx';
@@ -14,16 +15,20 @@ const WAIT_MS = 30_000;
 
 /** Each account's console has a tour of its own, which a reload of the tab resumes. */
 const STORAGE_KEY = `orrery-tour ${location.pathname.replace(/index\.html$/, '')}`;
-const resumed: { step?: number; seatId?: string; faultId?: string } = JSON.parse(
+const resumed: { step?: number; seatId?: string; faultId?: string; sides?: string[] } = JSON.parse(
   sessionStorage.getItem(STORAGE_KEY) ?? '{}',
 );
 
 /** Undefined while no tour is under way. */
 export const tourStep = new Store(resumed.step);
 let seat = { id: resumed.seatId ?? '', status: 'free' };
-let { faultId } = resumed;
+/** The tour's two regions. They are fixed at its first step, because priorities can change. */
+let { faultId, sides } = resumed;
 tourStep.listeners.add(() =>
-  sessionStorage.setItem(STORAGE_KEY, JSON.stringify({ step: tourStep.value, seatId: seat.id, faultId })),
+  sessionStorage.setItem(
+    STORAGE_KEY,
+    JSON.stringify({ step: tourStep.value, seatId: seat.id, faultId, sides }),
+  ),
 );
 
 export function startTour(): void {
@@ -40,6 +45,13 @@ async function isolate(region: string): Promise<void> {
 async function heal(): Promise<void> {
   if (faultId !== undefined) await manage('DELETE', `faults/${faultId}`).catch(tolerate(404));
   faultId = undefined;
+}
+
+/** A home would decide both bookings, and refuse the one behind the cut. Moving it needs the network whole. */
+async function keepWritesLocal(): Promise<void> {
+  if (homeOf(await manage<Topology>('GET', 'topology'), TOUR_CONTAINER)?.region === undefined) return;
+  await heal();
+  await manage('POST', 'homes', { ...TOUR_CONTAINER, merge: true });
 }
 
 async function waitFor(check: () => Promise<unknown>): Promise<void> {
@@ -76,6 +88,7 @@ function stepsFor(near: string, far: string) {
       text: `First, write a free seat in ${near} and watch it reach every region.`,
       action: 'Create the seat',
       async run() {
+        sides = [near, far];
         await createSeat(near);
         await waitFor(() => readItem(far, SEATS, seat.id, keyOf(SEATS, seat)));
         showSeat();
@@ -86,6 +99,7 @@ function stepsFor(near: string, far: string) {
       text: `Now cut ${far} off from the other regions. This is a real fault, for all containers.`,
       action: 'Split the network',
       async run() {
+        await keepWritesLocal();
         await isolate(far);
         navigate('map');
       },
@@ -95,7 +109,8 @@ function stepsFor(near: string, far: string) {
       text: 'Both sides still accept writes, and neither hears of the other.',
       action: 'Book on both sides',
       async run() {
-        // The user may have healed the fault meanwhile.
+        // The user may have set a home, or healed the fault, meanwhile.
+        await keepWritesLocal();
         await isolate(far);
         await upsertItem(
           near,
@@ -137,9 +152,14 @@ function stepsFor(near: string, far: string) {
 export function Tour({ topology }: { topology: Topology }) {
   const index = useStore(tourStep);
   if (index === undefined) return null;
-  const writers = topology.regions.filter(({ role, isRunning }) => role !== 'read' && isRunning);
-  const steps = stepsFor(writers[0]?.name ?? '', writers.at(-1)?.name ?? '');
-  const step = writers.length > 1 && topology.faults !== null ? steps[index] : undefined;
+  const writers = topology.regions
+    .filter(({ role, isRunning, status }) => role !== 'read' && isRunning && status === 'online')
+    .map(({ name }) => name);
+  const [near = '', far = ''] = index > 0 && sides ? sides : [writers[0], writers.at(-1)];
+  const steps = stepsFor(near, far);
+  const canRun = near !== far && writers.includes(near) && writers.includes(far) && topology.faults !== null;
+  const step = canRun ? steps[index] : undefined;
+  const needed = index > 0 ? `${near} and ${far} as` : 'two';
   const advance = async () => {
     await step?.run();
     if (tourStep.value === undefined) await heal();
@@ -150,7 +170,10 @@ export function Tour({ topology }: { topology: Topology }) {
     <section class="card row banner" aria-label="Tour">
       <div class="grow" aria-live="polite">
         <h2>{step ? `${index + 1} of ${steps.length} · ${step.title}` : 'The tour cannot run yet'}</h2>
-        <p>{step?.text ?? 'It needs two running write regions, and a server that allows fault injection.'}</p>
+        <p>
+          {step?.text ??
+            `It needs ${needed} running write regions, and a server that allows fault injection.`}
+        </p>
       </div>
       <Button kind="quiet" onClick={end}>
         End tour

@@ -1,5 +1,5 @@
 import { deleteItem, keyOf, readItem, type Scope, saveItem, segmentsOf, upsertItem } from '../api/items.ts';
-import { type Item, parseItem, pretty, storedItem } from '../api/json.ts';
+import { type Item, jsonOf, parseItem, pretty, storedItem } from '../api/json.ts';
 import { membersOf, partsOf } from '../api/json-text.ts';
 import { type Page, pathOf, readPage } from '../api/sql.ts';
 
@@ -124,7 +124,14 @@ export function sqlItems(scope: Scope): ItemSource {
         : (await query<number>(`SELECT VALUE COUNT(1) FROM c ${condition}`)).rows[0];
     },
     read: (region, { id, key }) => readItem(region, scope, id, key, LOCAL_READ),
-    save: (text, base) => saveItem(scope.writer, scope, text, base),
+    async save(text, base) {
+      const { id } = parseItem(text);
+      // The server stores such an id, as Azure does. The JavaScript client refuses it too.
+      if (typeof id === 'string' && id !== base?.id && /[/\\#]/.test(id))
+        throw new Error('Clients cannot read an item by an id with /, \\ or #. Choose another id.');
+      return saveItem(scope.writer, scope, text, base);
+    },
+    restore: (version, base) => saveItem(scope.writer, scope, jsonOf(version), base),
     async replaceHidden(text, hidden) {
       const item = parseItem(text);
       const [given, own] = [item, hidden].map((one) => JSON.stringify([one.id, keyOf(scope, one)]));

@@ -20,6 +20,13 @@ interface Failover {
   atRisk: { writes: number; isExact: boolean };
 }
 
+function riskText(region: string, forced: Pick<Failover, 'atRisk'>[]): string {
+  const writes = forced.reduce((sum, { atRisk }) => sum + atRisk.writes, 0);
+  return forced.every(({ atRisk }) => atRisk.isExact)
+    ? formatCount(writes, 'write')
+    : `${formatCount(writes, 'known write')}, and any that ${region} has not reported`;
+}
+
 /** Gives a warning if that forced a failover. An account with shards reports one for each shard. */
 async function takeOffline(region: string): Promise<Warning | undefined> {
   const list = () => manage<Failover[]>('GET', 'failovers');
@@ -28,11 +35,40 @@ async function takeOffline(region: string): Promise<Warning | undefined> {
   const forced = (await list()).filter((one) => one.region === region && !earlier.has(one.at));
   if (forced.length === 0) return undefined;
   const successors = [...new Set(forced.map(({ successor }) => successor))].join(' and ');
-  const writes = forced.reduce((sum, { atRisk }) => sum + atRisk.writes, 0);
-  const risk = forced.every(({ atRisk }) => atRisk.isExact)
-    ? formatCount(writes, 'write')
-    : `${formatCount(writes, 'known write')}, and any that ${region} has not reported`;
-  return new Warning(`${successors} took over. At risk: ${risk}.`);
+  return new Warning(`${successors} took over. At risk: ${riskText(region, forced)}.`);
+}
+
+function askToRemove({ name: region, isRunning }: Region): void {
+  ask({
+    title: `Remove ${region}?`,
+    text: `${isRunning ? '' : `${region} is down, so it cannot hand over its last writes. `}Its copy of the data is deleted.`,
+    action: 'Remove',
+    isDestructive: true,
+    initial: { force: '' },
+    fields: ({ force }) => [
+      {
+        name: 'force',
+        label: 'Writes that only this region has',
+        options: [
+          ['', 'Hand them over, or else keep the region'],
+          ['true', 'Force the removal, and lose them'],
+        ],
+        hint: force ? 'To keep them, start or reconnect the region first.' : undefined,
+      },
+    ],
+    async run({ force }) {
+      const body = { region, force: force !== '' };
+      const removal = await manage<Partial<Failover> & { isDrained: boolean }>(
+        'POST',
+        'regions/remove',
+        body,
+      );
+      if (removal.isDrained) return undefined;
+      const { atRisk } = removal;
+      const lost = atRisk ? riskText(region, [{ atRisk }]) : `any writes that ${region} had not sent`;
+      return new Warning(`${region} is removed. Lost: ${lost}.`);
+    },
+  });
 }
 
 /** What the user must know before a region other than the only write region gets this role. */
@@ -155,13 +191,11 @@ export function RegionActions({
               ? ' Its homes move, and a condition may hold twice.'
               : ''),
         )}
-      {hasOthers &&
-        button(
-          'Remove',
-          `Remove ${name}`,
-          post('regions/remove'),
-          'The region hands over its last writes, then its copy of the data is deleted.',
-        )}
+      {hasOthers && (
+        <Button label={`Remove ${name}`} onClick={() => askToRemove(region)}>
+          Remove
+        </Button>
+      )}
       {priority > 0 &&
         !account.multipleWriteRegions &&
         button(

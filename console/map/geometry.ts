@@ -41,8 +41,8 @@ export interface Box extends Point {
   height: number;
 }
 
-/** The box at the nearest place on the map where it covers none of `taken`; where it is if there is none. */
-export function placeBox(box: Box, taken: Box[]): Box {
+/** The box at the nearest place on the map where it covers none of `taken`, if there is one. */
+export function placeBox(box: Box, taken: Box[]): Box | undefined {
   const { width, height } = box;
   const isFree = ({ x, y }: Point) =>
     Math.abs(x - WIDTH / 2) <= (WIDTH - width) / 2 &&
@@ -52,6 +52,7 @@ export function placeBox(box: Box, taken: Box[]): Box {
         Math.abs(other.x - x) >= (other.width + width) / 2 ||
         Math.abs(other.y - y) >= (other.height + height) / 2,
     );
+  if (isFree(box)) return box;
   for (let radius = height / 2; radius < WIDTH / 2; radius += height / 3) {
     for (let step = 0; step < 24; step++) {
       const angle = (step * Math.PI) / 12;
@@ -59,7 +60,7 @@ export function placeBox(box: Box, taken: Box[]): Box {
       if (isFree(point)) return { ...box, ...point };
     }
   }
-  return box;
+  return undefined;
 }
 
 /** Pushes close points apart. */

@@ -68,7 +68,7 @@ export function MapPage({ topology, overview }: { topology: Topology; overview: 
       <Homes topology={topology} overview={overview} />
       <Seeding regions={regions} />
       {links.length > 0 && <Links topology={topology} links={links} focus={showsAll ? undefined : focus} />}
-      <ClusterNodes />
+      <ClusterNodes nodes={topology.nodes} />
     </>
   );
 }
@@ -144,12 +144,17 @@ function Selection({ topology, overview, links, places, selected }: SelectionPro
     );
   return (
     <small class="row muted legend">
-      <i class="marker good readWrite">{!isCrowded && 'W'}</i>Accepts writes
-      <i class="marker good">{!isCrowded && 'R'}</i>Reads only
-      <i class="place" />
-      Available
-      <i class="place fenced" />
-      Fenced off
+      {[
+        ['marker good readWrite', 'W', 'Accepts writes'],
+        ['marker good', 'R', 'Reads only'],
+        ['place', '', 'Available'],
+        ['place fenced', '', 'Fenced off'],
+      ].map(([kind, letter, text]) => (
+        <span key={kind} class="row">
+          <i class={kind}>{!isCrowded && letter}</i>
+          {text}
+        </span>
+      ))}
     </small>
   );
 }

@@ -25,6 +25,13 @@ export const LABELS_MAX = 8;
 /** In pixels: a tag with the gap around it, and the zoom buttons. */
 const TAG = { height: 20, padding: 16, character: 6.6 };
 const CONTROLS = { width: 50, height: 118 };
+/** In pixels, with the gap around each: a round marker, its caption, and the label of a link. */
+const MARKER_PX = 30;
+const CAPTION = { height: 20, padding: 16, character: 7.2 };
+const LAG = { height: 24, padding: 22, character: 7.2 };
+/** A map below this many pixels has tags too, and its zoom buttons stand below it. */
+const NARROW_PX = 700;
+const NARROW_LINKS_MAX = 3;
 
 interface Props {
   topology: Topology;
@@ -42,17 +49,23 @@ interface Marker {
   point: Point;
   /** Where the tag of a crowded map lies. */
   tag?: Box;
+  /** Where the name of a round marker lies. */
+  caption?: Box;
 }
 
-/** The markers at their places on the screen. `unit` is the length of a pixel. */
-function layOut(topology: Topology, view: View, unit: number): Marker[] {
-  const isCrowded = topology.regions.length > LABELS_MAX;
+const isNarrow = (unit: number) => WIDTH / unit < NARROW_PX;
+
+/** The markers at their places on the screen, and the room that they take. `unit` is the length of a pixel. */
+function layOut(topology: Topology, view: View, unit: number): { markers: Marker[]; taken: Box[] } {
+  const isCrowded = topology.regions.length > LABELS_MAX || isNarrow(unit);
   const exact = new Map([...locateRegions(topology.regions)].map(([name, at]) => [name, toScreen(view, at)]));
   const points = isCrowded ? exact : spread(exact, 36);
   const [width, height] = [CONTROLS.width * unit, CONTROLS.height * unit];
-  const dots = [...points.values()].map((point) => ({ ...point, width: 8 * unit, height: 8 * unit }));
-  const taken: Box[] = [{ x: width / 2, y: HEIGHT - height / 2, width, height }, ...dots];
-  return topology.regions.map((region) => {
+  const side = (isCrowded ? 8 : MARKER_PX) * unit;
+  const dots = [...points.values()].map((point) => ({ ...point, width: side, height: side }));
+  const controls = isNarrow(unit) ? [] : [{ x: width / 2, y: HEIGHT - height / 2, width, height }];
+  const taken: Box[] = [...controls, ...dots];
+  const markers = topology.regions.map((region) => {
     const health = regionHealth(region, topology);
     const homes = homesIn(topology, region.name).map(ownerName);
     const notes = [
@@ -62,18 +75,46 @@ function layOut(topology: Topology, view: View, unit: number): Marker[] {
     ];
     const label = [region.name, ...notes.filter(Boolean)].join(' · ');
     const point = points.get(region.name) ?? { x: 0, y: 0 };
-    if (!isCrowded || !isOnScreen(point)) return { region, health, homes, label, point };
-    const size = { width: (TAG.padding + TAG.character * label.length) * unit, height: TAG.height * unit };
-    const tag = placeBox({ ...point, ...size }, taken);
-    taken.push(tag);
-    return { region, health, homes, label, point, tag };
+    const marker = { region, health, homes, label, point };
+    if (!isOnScreen(point)) return marker;
+    const below = { x: point.x, y: point.y + 26 * unit };
+    const wanted = isCrowded ? boxAt(point, label, TAG, unit) : boxAt(below, label, CAPTION, unit);
+    const box = placeBox(wanted, taken) ?? wanted;
+    taken.push(box);
+    return isCrowded ? { ...marker, tag: box } : { ...marker, caption: box };
+  });
+  return { markers, taken };
+}
+
+function boxAt({ x, y }: Point, text: string, { padding, character, height }: typeof TAG, unit: number): Box {
+  return { x, y, width: (padding + character * text.length) * unit, height: height * unit };
+}
+
+function lagText({ lagMs, health }: Link): string {
+  const hasNoFigure = lagMs === undefined || health.tone === 'bad' || (health.tone === 'warn' && lagMs === 0);
+  return hasNoFigure ? health.text : `lag ${formatMs(lagMs)}`;
+}
+
+/** The links' labels, each near its arc and clear of all else. The table of links has those that find no room. */
+function labelsOf(arcs: ReturnType<typeof arcsOf>, taken: Box[], unit: number, selected?: string) {
+  const boxes = [...taken];
+  const isNotable = ({ name, faults }: Link) =>
+    name === selected || faults.some(({ kind }) => kind !== 'isolate');
+  // The faults of an isolated region would put a label on each of its many links.
+  const hasFew = arcs.length <= (isNarrow(unit) ? NARROW_LINKS_MAX : LABELS_MAX);
+  const wanted = [...arcs.filter(isNotable), ...arcs.filter((link) => hasFew && !isNotable(link))];
+  return wanted.flatMap((link) => {
+    const label = isOnScreen(link.label) && placeBox(boxAt(link.label, lagText(link), LAG, unit), boxes);
+    if (!label) return [];
+    boxes.push(label);
+    return [{ ...link, label, anchor: link.label }];
   });
 }
 
 function arcsOf(links: Link[], markers: Marker[], unit: number) {
   const pointOf = (name: string) =>
     markers.find(({ region }) => region.name === name)?.point ?? { x: 0, y: 0 };
-  const taken = markers.flatMap(({ point, tag }) => [point, tag ?? { x: point.x, y: point.y + 24 * unit }]);
+  const taken = markers.flatMap(({ point, tag, caption }) => [point, tag ?? caption ?? point]);
   return links.map((link) => {
     const curve = arc(pointOf(link.from), pointOf(link.to), taken, unit);
     taken.push(curve.label);
@@ -93,53 +134,48 @@ function pin(name: string, { x, y }: Point, selected: string | undefined, width?
 
 export function WorldMap({ topology, links, places, selected }: Props) {
   const { view, unit, zoom, handlers } = useView();
-  const markers = useMemo(() => layOut(topology, view, unit), [topology, view, unit]);
+  const { markers, taken } = useMemo(() => layOut(topology, view, unit), [topology, view, unit]);
   const arcs = arcsOf(links, markers, unit);
-  // The faults of an isolated region would put a label on each of its many links.
-  const labelled = arcs.filter(
-    ({ name, faults, label }) =>
-      isOnScreen(label) &&
-      (arcs.length <= LABELS_MAX || name === selected || faults.some(({ kind }) => kind !== 'isolate')),
-  );
+  const labelled = labelsOf(arcs, taken, unit, selected);
   const classes = ['world', view.scale > 1 && 'zoomed', markers.length > LABELS_MAX && 'crowded'];
   const focus = locateRegions(topology.regions).get(selected ?? '');
   return (
-    <div class={classes.filter(Boolean).join(' ')} {...handlers}>
-      <Drawing view={view} unit={unit} arcs={arcs} markers={markers} />
-      {places.map((place) => {
-        const point = toScreen(view, project(place.latitude, place.longitude));
-        const kind = place.deniedBy ? 'place fenced' : 'place';
-        return (
-          isOnScreen(point) && (
-            <button
-              key={place.name}
-              tabIndex={-1}
-              class={kind}
-              title={placeLabel(place)}
-              {...pin(place.name, point, selected)}
-            />
-          )
-        );
-      })}
-      {labelled.map(({ name, health, lagMs, label }) => (
-        <button
-          key={name}
-          class={`lag ${health.tone}`}
-          title={`${name}: ${health.text}`}
-          {...pin(name, label, selected)}
-        >
-          <span class="unseen">{name}: </span>
-          {lagMs === undefined || health.tone === 'bad' || (health.tone === 'warn' && lagMs === 0)
-            ? health.text
-            : `lag ${formatMs(lagMs)}`}
-        </button>
-      ))}
-      {markers.map(
-        (marker) =>
-          isOnScreen(marker.point) && (
-            <RegionButton key={marker.region.name} marker={marker} unit={unit} selected={selected} />
-          ),
-      )}
+    <div class={isNarrow(unit) ? 'map-frame narrow' : 'map-frame'}>
+      <div class={classes.filter(Boolean).join(' ')} {...handlers}>
+        <Drawing view={view} unit={unit} arcs={arcs} markers={markers} labels={labelled} />
+        {places.map((place) => {
+          const point = toScreen(view, project(place.latitude, place.longitude));
+          const kind = place.deniedBy ? 'place fenced' : 'place';
+          return (
+            isOnScreen(point) && (
+              <button
+                key={place.name}
+                tabIndex={-1}
+                class={kind}
+                title={placeLabel(place)}
+                {...pin(place.name, point, selected)}
+              />
+            )
+          );
+        })}
+        {labelled.map((link) => (
+          <button
+            key={link.name}
+            class={`lag ${link.health.tone}`}
+            title={`${link.name}: ${link.health.text}`}
+            {...pin(link.name, link.label, selected)}
+          >
+            <span class="unseen">{link.name}: </span>
+            {lagText(link)}
+          </button>
+        ))}
+        {markers.map(
+          (marker) =>
+            isOnScreen(marker.point) && (
+              <RegionButton key={marker.region.name} marker={marker} unit={unit} selected={selected} />
+            ),
+        )}
+      </div>
       <div class="zoom">
         <Button label="Zoom in" disabled={view.scale === SCALE_MAX} onClick={() => zoom(2, focus)}>
           +
@@ -160,17 +196,29 @@ function Drawing({
   unit,
   arcs,
   markers,
+  labels,
 }: {
   view: View;
   unit: number;
   arcs: ReturnType<typeof arcsOf>;
   markers: Marker[];
+  labels: ReturnType<typeof labelsOf>;
 }) {
   return (
     <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} aria-hidden="true">
       <path class="land" d={LAND_PATH} transform={`scale(${view.scale}) translate(${-view.x} ${-view.y})`} />
       {arcs.map(({ name, health, path }) => (
         <path key={name} class={`link ${health.tone}`} d={path} />
+      ))}
+      {labels.map(({ name, health, anchor, label }) => (
+        <line
+          key={name}
+          class={`leader ${health.tone}`}
+          x1={anchor.x}
+          y1={anchor.y}
+          x2={label.x}
+          y2={label.y}
+        />
       ))}
       {markers.map(
         ({ region, health, point, tag }) =>
@@ -186,10 +234,11 @@ function Drawing({
 }
 
 function RegionButton({ marker, unit, selected }: { marker: Marker; unit: number; selected?: string }) {
-  const { region, health, homes, label, point, tag } = marker;
+  const { region, health, homes, label, point, tag, caption = point } = marker;
   const { name, role } = region;
   const duty = homes.length > 0 ? `, home of ${homes.join(', ')}` : '';
   const title = `${name}, ${roleOf(region)}, ${health.text}${duty}`;
+  const offset = (axis: keyof Point) => `calc(50% + ${(caption[axis] - point[axis]) / unit}px)`;
   return tag ? (
     <button
       class={`tag ${health.tone} ${role}`}
@@ -201,7 +250,7 @@ function RegionButton({ marker, unit, selected }: { marker: Marker; unit: number
   ) : (
     <button class={`marker ${health.tone} ${role}`} title={title} {...pin(name, point, selected)}>
       {role === 'read' ? 'R' : 'W'}
-      <span>{label}</span>
+      <span style={{ left: offset('x'), top: offset('y') }}>{label}</span>
     </button>
   );
 }

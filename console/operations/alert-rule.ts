@@ -26,10 +26,18 @@ export interface Rule {
   resource?: object;
 }
 
+export interface Delivery {
+  url: string;
+  state: 'pending' | 'delivered' | 'failed';
+  attempts: number;
+  /** Of the latest attempt. */
+  error?: string;
+}
+
 export interface AlertList {
   metrics: { name: string; unit: string; description: string; dimensions: string[] }[];
   rules: Rule[];
-  events: { time: number; rule: string; state: string; deliveries: { state: string }[] }[];
+  events: { time: number; rule: string; state: string; deliveries: Delivery[] }[];
 }
 
 export const OPERATORS: Record<string, string> = {

@@ -1,10 +1,18 @@
 import { manage } from '../api/http.ts';
 import { askToDelete } from '../ui/dialog.tsx';
-import { formatNumber } from '../ui/format.ts';
+import { formatCount, formatNumber } from '../ui/format.ts';
 import { Badge, Button, Card, Empty, Loaded, Table } from '../ui/parts.tsx';
 import { useLoad } from '../ui/state.ts';
 import type { PageProps } from '../ui/tabbed-page.tsx';
-import { type AlertList, askForRule, type Condition, OPERATORS, type Rule, rulePath } from './alert-rule.ts';
+import {
+  type AlertList,
+  askForRule,
+  type Condition,
+  type Delivery,
+  OPERATORS,
+  type Rule,
+  rulePath,
+} from './alert-rule.ts';
 import { Time } from './time.tsx';
 
 const POLL_MS = 5000;
@@ -38,6 +46,29 @@ function ruleRow({ name, enabled, state, conditions, windowSeconds, values }: Ru
       </Button>
     </div>,
   ];
+}
+
+const DELIVERY_BADGES = {
+  delivered: ['good', 'Delivered'],
+  pending: ['plain', 'Pending'],
+  retrying: ['warn', 'Retrying'],
+  failed: ['bad', 'Given up'],
+} as const;
+
+/** It names only the webhook's host, because the rest of its URL may be a secret. */
+function deliveryLine({ url, state, attempts, error }: Delivery, at: number) {
+  const [tone, text] = DELIVERY_BADGES[state === 'pending' && error ? 'retrying' : state];
+  return (
+    <div key={at} class="wrapping wide">
+      <Badge tone={tone}>{text}</Badge> {URL.canParse(url) ? new URL(url).host : url}
+      {error && (
+        <span class="muted">
+          {' '}
+          after {formatCount(attempts, 'attempt')}: {error}
+        </span>
+      )}
+    </div>
+  );
 }
 
 export function Alerts({ overview: { containers } }: PageProps) {
@@ -76,7 +107,7 @@ export function Alerts({ overview: { containers } }: PageProps) {
                     <Time unixMs={time} />,
                     <span class="wrapping">{rule}</span>,
                     state,
-                    deliveries.map((one) => one.state).join(', ') || '–',
+                    deliveries.length > 0 ? deliveries.map(deliveryLine) : '–',
                   ])}
               />
             </Card>

@@ -27,7 +27,9 @@ const EFFECTS: Record<string, string> = {
 };
 const LIMITS = { count: 'The next requests', probability: 'A share of the requests' };
 
-function askForRule(regions: readonly string[]): void {
+function askForRule({ topology, overview }: PageProps): void {
+  const regions = topology.regions.map(({ name }) => name);
+  const containers = overview.containers.map(({ database, container }) => `${database}/${container}`);
   ask({
     title: 'New rule for requests',
     text: 'It strikes the requests of every client that match all of these fields.',
@@ -40,12 +42,7 @@ function askForRule(regions: readonly string[]): void {
     fields: ({ effect, limit }) => [
       { name: 'api', label: 'API', options: [ANY, ...APIS] },
       { name: 'region', label: 'Region', options: [ANY, ...regions] },
-      {
-        name: 'container',
-        label: 'Container',
-        hint: 'DATABASE/CONTAINER, or empty for any',
-        isOptional: true,
-      },
+      { name: 'container', label: 'Container', options: [ANY, ...containers.sort()] },
       {
         name: 'partitionKey',
         label: 'Partition key',
@@ -93,10 +90,10 @@ function ruleRow({ id, match = {}, effect = '', ms, count, probability = 0, hits
   ];
 }
 
-function Rules({ regions }: { regions: readonly string[] }) {
+function Rules(props: PageProps) {
   const loading = useLoad(() => manage<Fault[]>('GET', 'faults'), [], POLL_MS);
   const add = (
-    <Button kind="primary" onClick={() => askForRule(regions)}>
+    <Button kind="primary" onClick={() => askForRule(props)}>
       New rule
     </Button>
   );
@@ -121,8 +118,8 @@ function Rules({ regions }: { regions: readonly string[] }) {
   );
 }
 
-export function RequestFaults({ topology: { faults, regions } }: PageProps) {
-  if (faults !== null) return <Rules regions={regions.map(({ name }) => name)} />;
+export function RequestFaults(props: PageProps) {
+  if (props.topology.faults !== null) return <Rules {...props} />;
   return (
     <div class="card">
       <Empty title="Fault injection is off" text="Start the server, or each node, with --allow-faults." />

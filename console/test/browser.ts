@@ -53,9 +53,23 @@ export async function inspectBothWidths(page: Page, name: string): Promise<void>
   for (const width of [390, 1440]) {
     await page.setViewportSize({ width, height: 900 });
     await inspect(page, `${name}-${width}`);
+    await expect.poll(() => coveredOnMap(page), { message: name, timeout: 3000 }).toEqual([]);
     expect.soft((await page.locator('h1').boundingBox()).width, name).toBeGreaterThan(200);
   }
   await page.setViewportSize(before);
+}
+
+/** The pairs of the map's labels and buttons that cover each other. */
+export function coveredOnMap(page: Page): Promise<string[]> {
+  return page.locator('.map-frame :is(button:not(.place), .marker span)').evaluateAll((all) =>
+    all.flatMap((one, at) =>
+      all.slice(at + 1).flatMap((other) => {
+        const [a, b] = [one.getBoundingClientRect(), other.getBoundingClientRect()];
+        const meets = a.left < b.right && b.left < a.right && a.top < b.bottom && b.top < a.bottom;
+        return meets && !one.contains(other) ? `${one.textContent} and ${other.textContent}` : [];
+      }),
+    ),
+  );
 }
 
 /** Checks the screen for accessibility, horizontal overflow and injected markup. */

@@ -159,8 +159,14 @@ test('a rule for requests is added, strikes and is removed, and the report shows
   await visit('operations', { tab: 'faults' });
   await see('No rules');
   expect(await attempt('New rule', { 'Number of requests': '0' })).toContain('count must be');
-  await act('New rule', { Container: MARKUP, Effect: ['delay'], Milliseconds: '50' });
-  await act('New rule', { Container: 'shop/orders', Operation: ['read'], Effect: ['timeout'] });
+  await managed('faults', 'POST', {
+    kind: 'request',
+    match: { container: MARKUP },
+    effect: 'reset',
+    count: 1,
+  });
+  await act('New rule', { Operation: ['patch'], Effect: ['delay'], Milliseconds: '50' });
+  await act('New rule', { Container: ['shop/orders'], Operation: ['read'], Effect: ['timeout'] });
   await see('requests to shop/orders meet timeout');
   const headers = { 'x-ms-documentdb-partitionkey': JSON.stringify([MARKUP]) };
   const read = async () => (await client.ask('GET', `${DOCS}/x`, { headers })).status;
