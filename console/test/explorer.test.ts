@@ -413,7 +413,8 @@ test('Cassandra rows are uploaded in a batch, unless one repeats a key', async (
   const rows = [1, 2].map((radius) => JSON.stringify({ kind: 'x', name: "it's", radius }));
   const file = { name: 'items.json', mimeType: 'text/plain', buffer: Buffer.from(rows.join('\n')) };
   await page.locator('[type=file]').setInputFiles(file);
-  await see('Nothing was uploaded. Line 2: it has the kind and name of an earlier row');
+  await see('Line 2: it has the kind and name of an earlier row');
+  await click('Cancel');
   await upload(rows[0]);
   await see('1 item');
   expect(await download('json')).toBe(`[\n{"kind":"x","name":"it's","radius":1}\n]\n`);

@@ -173,7 +173,8 @@ test('a rule for requests is added, strikes and is removed, and the report shows
   expect([await read(), await read()]).toEqual([408, expect.toBeOneOf([404, 429])]);
   await see('1 of 1');
   await inspectWidths('request-faults');
-  for (const { id } of await managed('faults')) await click(`Remove ${id}`);
+  // The last rule goes first, so that no button moves.
+  for (const { id } of (await managed('faults')).toReversed()) await click(`Remove ${id}`);
   await see('No rules');
 
   await visit('operations', { tab: 'report' });

@@ -1,8 +1,9 @@
 /** What keeps the accounts of one server apart: failures, keys and throughput. */
 import { renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { accountResourceId, groupId } from '../../../src/api/protocol/index.ts';
+import { accountResourceId, groupId, SUBSCRIPTION_ID } from '../../../src/api/protocol/index.ts';
 import { DOCS, KEY, serve } from './managed-server.ts';
+import { ROUTE_LINES } from './route-lines.ts';
 
 const at = (...names) => names.map((locationName, failoverPriority) => ({ locationName, failoverPriority }));
 const locations = at('West US');
@@ -68,6 +69,18 @@ test('a read-only key reaches one account, and no secret of a webhook', async ()
   for (const line of ['GET /alerts', 'GET /alerts/a', `GET ${own}/Management/alerts`]) {
     expect((await ask(line)).body).toContain('secret');
     expect((await ask(line, { token })).body).toContain('"webhooks":["(hidden)"]');
+  }
+});
+
+test("a further account's key reaches no route of the server, or of another account", async () => {
+  const { ask, putAccount } = await start('--key', KEY);
+  const { id, key: token } = await putAccount('shop', { locations });
+  expect((await ask(`GET ${id}/management/overview`, { token })).status).toBe(200);
+  for (const line of ROUTE_LINES.filter((one) => !/^GET \/(healthz|readyz)?$/.test(one))) {
+    const real = line
+      .replace('/subscriptions/x', `/subscriptions/${SUBSCRIPTION_ID}`)
+      .replace(/\/(resourceGroups|databaseAccounts)\/x/g, '/$1/orrery');
+    expect.soft((await ask(real, { token })).status, real).toBeOneOf([401, 403]);
   }
 });
 
