@@ -105,6 +105,9 @@ export class Provider {
     const query = new URLSearchParams(request.target.slice(path.length));
     if (!values.has('rest')) checkVersion(query.get('api-version'));
     const param = (name: string) => values.get(name) ?? '';
+    // The subscription's own routes show the default account, so they too are closed to another one's key.
+    if (caller.account !== undefined && !sameName(param('account'), caller.account))
+      throw beyondAccount(caller, caller.account);
     if (values.has('subscription') && param('subscription') !== SUBSCRIPTION_ID)
       throw new ProviderError(404, 'SubscriptionNotFound', `The only subscription is ${SUBSCRIPTION_ID}.`);
     if (caller.isConfined) this.#confine(caller, route, param('account'));
@@ -124,16 +127,19 @@ export class Provider {
     return { route, call };
   }
 
-  #confine({ name, account: own }: Caller, route: Route, account: string): void {
-    const id = own ?? this.options.defaultAccount.directory.state.id;
-    // The subscription's lists show the default account, so they are closed to a further account's key.
-    if (account === '' ? own === undefined && !SHARED_ROUTE.test(route.path) : sameName(account, id)) return;
-    throw new ProviderError(
-      403,
-      'AuthorizationFailed',
-      `The caller '${name}' reaches only the account '${id}'.`,
-    );
+  #confine(caller: Caller, route: Route, account: string): void {
+    const id = caller.account ?? this.options.defaultAccount.directory.state.id;
+    if (account === '' ? SHARED_ROUTE.test(route.path) : !sameName(account, id))
+      throw beyondAccount(caller, id);
   }
+}
+
+function beyondAccount({ name }: Caller, id: string): ProviderError {
+  return new ProviderError(
+    403,
+    'AuthorizationFailed',
+    `The caller '${name}' reaches only the account '${id}'.`,
+  );
 }
 
 function requestOf({ request, query }: Call, { method, id, body, apiVersion }: InnerRequest): HttpRequest {

@@ -1,4 +1,4 @@
-/** What the readers find out about a file. The console's upload shows it beside the options that overrule it. */
+/** What the readers find out about a file. The console shows it beside the options that overrule it. */
 import type { DecimalMark } from './csv/csv-values.ts';
 
 export type Format = 'json' | 'jsonl' | 'csv';

@@ -56,7 +56,8 @@ export function readSheet(
   const other = wanted === undefined && !isSeed ? visible.find(isOtherTable) : undefined;
   if (other !== undefined)
     throw new CommandError(
-      `${file.path}: '${chosen.name}' is the first sheet, but '${other.name}' has a table; choose with --sheet`,
+      `${file.path}: '${chosen.name}' is the first sheet, but '${other.name}' has a table; ` +
+        'choose with --sheet',
     );
   if (wanted === undefined && filled.length > 1)
     note(`of the sheets ${namesOf(filled)}, only '${chosen.name}' is read; see --sheet`);

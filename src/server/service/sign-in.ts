@@ -58,8 +58,8 @@ export async function identify(
 }
 
 /**
- * An application holds such a key, so it only reads how its account is managed. That suffices for the console,
- * which signs its requests for data with the key itself.
+ * An application holds such a key, so it only reads how its account is managed. That suffices for the
+ * console, which signs its requests for data with the key itself.
  */
 function furtherKeyHolder(
   accounts: Awaited<ReturnType<FurtherAccounts>>,

@@ -111,7 +111,7 @@ const MANAGEMENT = ROUTE_LINES.map((line) => {
   if (line === 'GET /audit' || line.includes('databaseAccountNames')) return [line, 'readAll'];
   if (line === 'POST /backup') return [line, 'signature'];
   if (/readonlykeys/.test(line)) return [line, 'readKeys'];
-  if (/^(GET|HEAD)|( |management)\/sql\/|BackupInformation$/.test(line)) return [line, 'read'];
+  if (/^(GET|HEAD)|( |management)\/sql\/|BackupInformation$|TemplateHash$/.test(line)) return [line, 'read'];
   return [
     line,
     /Keys?$|ConnectionStrings|(sql|table)Role|mongodb(Role|User)|policyAssignments|locks/.test(line)
