@@ -52,13 +52,16 @@ export function Results({ result, source, onMore }: Props & { onMore: () => Prom
     if (index === pages.length - 1) await onMore();
     setWanted(index + 1);
   };
+  // A MongoDB cursor reads ahead, and its request pays for all that it has read.
+  const isPrepaid = index > 0 && charge === 0 && rows.length > 0;
+  const cost = isPrepaid ? 'paid with an earlier page' : formatNumber(charge, 'RU', 2);
   return (
     <section class="card stack" aria-label="Results">
       <div class="row">
         <Tabs label="View" value={view} options={views} onChange={setView} />
         <span class="grow" />
         <span class="muted" role="status">
-          Page {index + 1} · {formatCount(rows.length, 'row')} · {formatNumber(charge, 'RU', 2)} ·{' '}
+          Page {index + 1} · {formatCount(rows.length, 'row')} · {cost} ·{' '}
           {mayWrite ? scope.writer : scope.reader}
         </span>
         <div class="row result-actions">
