@@ -15,7 +15,6 @@ const NOT_RUN = {
 /** The pages whose examples do not follow the convention yet. */
 const PENDING = [
   'start/clients',
-  'start/console',
   'start/data',
   'start/emulator',
   'start/failure-lab',
