@@ -503,6 +503,22 @@ describe('pages', () => {
     expect(untested).toEqual([]);
   });
 
+  test("conformance/README.md lists every external suite, from its run.mjs's head comment", async () => {
+    const folder = join(ROOT, 'conformance');
+    const rows = readdirSync(join(folder, 'external'))
+      .sort()
+      .map((suite) => {
+        const entry = `external/${suite}/run.mjs`;
+        const [head] = /^(?:\/\/.*\n)*/.exec(readFileSync(join(folder, entry), 'utf8'));
+        const [, runs, needs] = /^ (.*?)\. .*?Needs: (.*)\.$/.exec(head.replace(/^\/\/|\n/gm, '')) ?? [];
+        expect(needs, `what ${entry} needs`).toBeDefined();
+        return `| [\`${suite}\`](${entry}) | ${runs} | ${needs} |\n`;
+      });
+    const path = join(folder, 'README.md');
+    const oldRows = /(?<=^\| Suite \| Runs \| Needs \|\n.*\n)(?:\|.*\n)+/m;
+    await expect(readFileSync(path, 'utf8').replace(oldRows, () => rows.join(''))).toMatchFileSnapshot(path);
+  });
+
   test('docs/internals/decisions/README.md lists every decision under its modules', async () => {
     const entries = new Map<string, string>();
     for (const { path, text } of pages) {

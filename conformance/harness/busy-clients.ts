@@ -41,7 +41,7 @@ function connect(server) {
 
 /**
  * With each outage of its only host, `cassandra-driver` 4.10 gains one more concurrent reconnection, and these
- * can throw when they overlap, whatever the server does. This does what docs/apis/cassandra.md asks of applications.
+ * can throw when they overlap, whatever the server does. This does what docs/reference/clients.md asks of applications.
  * `cassandra/reconnection.slow.test.ts` checks the overlap that a server can prevent.
  */
 function surviveReconnectionRace(error) {

@@ -6,47 +6,17 @@ import { followPage, isShown, ROOT } from '../harness/guide-reader.ts';
 
 /** The pages that this suite cannot run, each with the reason. */
 const NOT_RUN = {
+  'start/emulator': 'it needs Docker, and test/e2e/emulator.slow.test.ts starts its command',
   'operating/cluster': 'cluster/documented.test.ts follows it, on machines with etcd and PostgreSQL',
   'operating/cluster-failures': 'it needs those machines too, and cluster/faults.test.ts causes its failures',
   'operating/object-storage': 'it needs PostgreSQL and a store, as cluster/objects.test.ts has them',
   'operating/kubernetes': 'it needs Kubernetes',
 };
 
-/** The pages whose examples do not follow the convention yet. */
-const PENDING = [
-  'start/clients',
-  'start/data',
-  'start/emulator',
-  'start/failure-lab',
-  'start/file-formats',
-  'start/testing',
-  'apis/cassandra',
-  'apis/change-feed',
-  'apis/gremlin',
-  'apis/indexing',
-  'apis/management',
-  'apis/mongo-change-streams',
-  'apis/mongo-collections',
-  'apis/mongo-diagnostics',
-  'apis/mongo-indexes',
-  'apis/mongo-operators',
-  'apis/mongo-users',
-  'apis/mongo',
-  'apis/nosql',
-  'apis/scripts',
-  'apis/search',
-  'apis/secondary-indexes',
-  'apis/sql-functions',
-  'apis/sql-limits',
-  'apis/sql',
-  'apis/table',
-  'concepts/client-limits',
-];
-
 const PAGES = globSync('{start,apis,concepts,operating}/*.md', { cwd: join(ROOT, 'docs') })
   .map((path) => path.slice(0, -'.md'.length))
   .sort();
-const SKIPPED = [...Object.keys(NOT_RUN), ...PENDING];
+const SKIPPED = Object.keys(NOT_RUN);
 
 test.each(PAGES.filter((page) => !SKIPPED.includes(page)))('%s prints what it shows', async (page) => {
   const path = join(ROOT, 'docs', `${page}.md`);

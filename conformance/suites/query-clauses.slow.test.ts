@@ -348,7 +348,7 @@ describe.each(SDKS)('@azure/cosmos $version', ({ sdk, module }) => {
   });
   afterAll(() => readers.close());
 
-  // What clients can go on with in another process: see docs/apis/sql-limits.md.
+  // What clients can go on with in another process: see docs/reference/clients.md.
   test.each<[string, FeedOptions, string, unknown[], 'in any order'?]>([
     [
       'within a key',

@@ -15,7 +15,7 @@ interface PlanNode {
   further?: number;
 }
 
-/** The header `x-orrery-explain`; see docs/apis/indexing.md. */
+/** The header `x-orrery-explain`; see docs/reference/nosql-rules.md. */
 interface Explanation {
   totalMs: number;
   retrievedCount: number;

@@ -50,7 +50,7 @@ function extrasOf(options: EmulatorOptions, terminal: Terminal, warning: string 
   };
 }
 
-/** The lines for which test libraries and scripts wait; docs/start/emulator.md says who needs which. */
+/** The lines for which test libraries and scripts wait; docs/reference/test-tools.md names them. */
 function readyLines(origin: string): string[] {
   return [
     `Now listening on: ${origin}`,

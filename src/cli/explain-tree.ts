@@ -25,7 +25,7 @@ interface OperatorTime {
   readonly ms: number;
 }
 
-/** The server's explanation of one page of a query; see docs/apis/indexing.md. */
+/** The server's explanation of one page of a query; see docs/reference/nosql-rules.md. */
 export interface Explanation {
   readonly rows: number;
   readonly requestUnits: number;

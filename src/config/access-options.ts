@@ -7,7 +7,7 @@ const LIST = { type: 'text', placeholder: '"A,B"', default: undefined } as const
 export const ACCESS_OPTIONS = {
   allowedRegions: {
     ...LIST,
-    see: 'apis/management.md#geo-fencing',
+    see: 'reference/resource-provider.md#geo-fencing',
     help: 'The only regions that accounts may use; all unless given.',
   },
   oidcIssuer: {

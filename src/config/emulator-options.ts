@@ -76,7 +76,7 @@ export const EMULATOR_OPTIONS = {
     type: 'switch',
     default: false,
     variable: 'ENABLE_INIT_DATA',
-    see: 'start/emulator.md#init-scripts',
+    see: 'reference/test-tools.md#init-scripts',
     help: 'Create what the .csh scripts in --init-path describe.',
   },
   initPath: { ...PATH, default: '/init', variable: 'INIT_PATH', help: 'The folder of those scripts.' },

@@ -87,19 +87,19 @@ export const OPTIONS = {
   cassandraPeers: {
     type: 'switch',
     default: undefined,
-    see: 'apis/cassandra.md#regions-and-consistency',
+    see: 'reference/cassandra-rules.md#regions-and-consistency',
     help: 'List all regions as data centers for every Cassandra driver, not only for Java; off unless given.',
   },
   skipForeignResources: {
     type: 'switch',
     default: undefined,
-    see: 'apis/management.md#templates',
+    see: 'reference/resource-provider.md#templates',
     help: "Skip a template's resources of other providers with a warning; off unless given.",
   },
   recordNetworkRules: {
     type: 'switch',
     default: undefined,
-    see: 'apis/management.md#network-rules',
+    see: 'reference/resource-provider.md#network-rules',
     help: 'Accept virtual network filters and private endpoints without enforcing them; off unless given.',
   },
   gremlinPort: {
@@ -255,7 +255,7 @@ export const OPTIONS = {
     default: 60,
     min: 60,
     max: 525_600,
-    see: 'apis/mongo-change-streams.md#cluster-times-and-resume-tokens',
+    see: 'reference/mongo-rules.md#cluster-times-and-resume-tokens',
     help: 'Least time for which a MongoDB change stream can resume; the log is kept that long.',
   },
   strict: {
@@ -310,20 +310,20 @@ export const OPTIONS = {
   singleEndpoint: {
     type: 'switch',
     default: false,
-    see: 'start/testing.md#docker',
+    see: 'reference/test-tools.md#ports-of-a-container',
     help: 'Announce every region at the global endpoint, for clients that reach no other port.',
   },
   regionHosts: {
     type: 'switch',
     default: false,
-    see: 'start/clients.md#a-host-for-each-region',
+    see: 'reference/clients.md#a-host-for-each-region',
     help: 'Announce the regions to NoSQL clients at 127.0.0.2, 127.0.0.3 and so on, as .NET needs.',
   },
   mongoAddress: {
     type: 'text',
     placeholder: 'HOST:PORT',
     default: undefined,
-    see: 'start/testing.md#docker',
+    see: 'reference/test-tools.md#ports-of-a-container',
     help: 'The global MongoDB port as clients reach it. The replica set then has this one member.',
   },
   httpFastPath: {

@@ -25,7 +25,7 @@ let apis;
 let round = 0;
 let lanes = [];
 
-// docs/apis/cassandra.md asks this of applications.
+// docs/reference/clients.md asks this of applications.
 process.on('unhandledRejection', (error) => {
   if (!/Cannot read properties of null.*control-connection\.js/s.test(error?.stack)) throw error;
 });

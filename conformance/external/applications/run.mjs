@@ -1,6 +1,8 @@
-// Runs whole applications on one region of Orrery and on the real server, and compares their answers and the
-// servers' CPU. An application gets the server's address, and prints `= STEP ANSWER` after each step.
-// Names select applications. `--rounds N` repeats each, and reports the last round. `--install` only downloads.
+// Runs ShareDB, FireWorks and JanusGraph on one region of Orrery and on the real server, and compares their
+// answers and the servers' CPU. An application gets the server's address, and prints `= STEP ANSWER` after
+// each step. Names select applications. `--rounds N` repeats each, and reports the last round. `--install`
+// only downloads.
+// Needs: `mongod`; PyPI; Java, and `JAVA_17_HOME`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

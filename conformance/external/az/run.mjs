@@ -1,4 +1,5 @@
 // Runs the walkthrough of docs/apis/management.md, then further commands, with the Azure CLI against a fresh server.
+// Needs: `az`.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

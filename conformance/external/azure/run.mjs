@@ -1,4 +1,6 @@
-// Replays exchanges that were recorded from Azure against a server under --strict. Argument: the data's folder.
+// Replays exchanges that were recorded from Azure against a server under `--strict`. It fails on any
+// difference without a reason in accepted.mjs. Argument: the data's folder.
+// Needs: `azure/nosql.jsonl` and `azure/management.jsonl`.
 import { readFileSync } from 'node:fs';
 import { start } from '../../../dist/cli/library.js';
 import { quit, requireData } from '../../harness/requirements.mjs';

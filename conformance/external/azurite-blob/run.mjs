@@ -1,4 +1,5 @@
-// `npm run test:external azurite-blob`: the client of `azblob://`, a backup and its restores, against Azurite.
+// Runs the client of `azblob://`, a backup and its restores against Azurite.
+// Needs: `azurite-blob` 3.35.
 import assert from 'node:assert/strict';
 import { createHmac, randomBytes } from 'node:crypto';
 import { after, test } from 'node:test';

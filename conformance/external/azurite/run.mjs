@@ -1,5 +1,6 @@
-// Sends the same random Table requests to Orrery and Azurite, and compares the responses.
-// Usage: npm run test:external azurite -- [--seed N] [--requests N]
+// Sends the same 1,000 random Table requests to Orrery and Azurite, and compares the responses. Takes `--seed
+// N` and `--requests N`.
+// Needs: `azurite-table` 3.35.
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import * as fc from 'fast-check';
 import { start } from '../../../dist/cli/library.js';

@@ -1,5 +1,7 @@
-// `npm run test:external callers`: whom each kind of deployment serves, tried with the official clients from
-// loopback and from another address. It runs in a network namespace of its own, which has only those two.
+// Tries whom a server, its workers and further accounts, a node and the emulator serve, from loopback and from
+// another address. It uses the official clients, in a network namespace of its own, which has only those two
+// addresses.
+// Needs: `unshare`, `ip`.
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // Cassandra's Java driver, Azure's extension of it, and Spring Data Cassandra. pom.xml pins them.
+// Needs: Java.
 import { cassandraVariables } from '../../harness/cassandra-java.mjs';
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
 import { buildSuite, javaCommand } from '../../harness/maven.mjs';

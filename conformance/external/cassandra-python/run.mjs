@@ -1,4 +1,5 @@
-// Runs the Python driver and cqlengine against a built server: `npm run test:external cassandra-python`.
+// Python's Cassandra driver and cqlengine.
+// Needs: Python with `cassandra-driver` and `lz4`.
 import { start } from '../../../dist/cli/library.js';
 import { pythonWith, runPython } from '../../harness/python.mjs';
 

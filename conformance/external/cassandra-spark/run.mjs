@@ -1,4 +1,5 @@
 // A local Spark job that writes, counts and joins through the Cassandra connector. pom.xml pins both.
+// Needs: Java, and `JAVA_17_HOME`.
 import { cassandraVariables } from '../../harness/cassandra-java.mjs';
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
 import { buildSuite, java17, javaCommand, openedPackages } from '../../harness/maven.mjs';

@@ -1,6 +1,8 @@
-// Sends the same CQL to Orrery and to Apache Cassandra, and compares rows, types and error codes:
-// `npm run test:external cassandra -- [--seed N] [--tables N] [--record] [--install]`.
-// `--record` stores Cassandra's answers to the fixed statements, which `npm test` then checks without Java.
+// Sends the same 6,000 random CQL statements to Orrery and to Apache Cassandra 5.0.9, and compares rows,
+// types, bind markers and error codes. accepted-differences.mjs lists the exceptions. Takes `--seed N`,
+// `--tables N` and `--install`. `--record` stores Cassandra's answers to the fixed statements, which `npm
+// test` then checks without Java.
+// Needs: Java, and `JAVA_17_HOME`.
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';

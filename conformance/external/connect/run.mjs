@@ -1,5 +1,6 @@
 // The Python and Java programs of the console's Connect page, as it shows them. The console's tests run those
 // for Node.js. `--install` only downloads.
+// Needs: Java; PyPI with Python 3.14.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';

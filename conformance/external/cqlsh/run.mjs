@@ -1,4 +1,5 @@
-// Runs cqlsh with its default settings against a built server: `npm run test:external cqlsh`.
+// Runs `DESCRIBE` and `COPY` in cqlsh, with its default settings.
+// Needs: `cqlsh`.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

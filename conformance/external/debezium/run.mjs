@@ -1,4 +1,6 @@
-// Debezium's embedded engine with its MongoDB connector, which needs no Kafka broker. pom.xml pins them.
+// Debezium's embedded engine keeps a copy of a MongoDB collection through a snapshot, a restart, split events,
+// outages and failovers. It needs no Kafka broker. pom.xml pins it and its connector.
+// Needs: Java.
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
 import { buildSuite, javaCommand } from '../../harness/maven.mjs';
 import { replicaSetVariables } from '../../harness/mongo-servers.mjs';

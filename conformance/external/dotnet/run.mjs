@@ -1,5 +1,6 @@
-// Runs the first program of docs/start/clients.md and the tests of this folder against a fresh server.
+// The .NET clients of the NoSQL, MongoDB and Table APIs, and the first program of docs/start/clients.md.
 // `--short` leaves out the tests that start servers of their own; `--filter TEXT` selects tests by name.
+// Needs: The .NET SDK 10, and NuGet.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

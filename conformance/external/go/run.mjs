@@ -1,4 +1,5 @@
-// The Go client. go.mod pins it, and Go downloads it at the first run.
+// The Go client of the NoSQL API. go.mod pins it, and Go downloads it at the first run.
+// Needs: Go 1.27, and its module proxy.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

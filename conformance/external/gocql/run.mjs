@@ -1,4 +1,5 @@
-// Runs gocql against a built server: `npm run test:external gocql`.
+// The Go driver for Cassandra.
+// Needs: Go 1.27, and Debian's `golang-github-gocql-gocql-dev`.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

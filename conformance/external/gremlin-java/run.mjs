@@ -1,4 +1,6 @@
-// TinkerPop's Java driver, on a default start and with workers. `--install` only downloads it.
+// TinkerPop's Java driver, with its defaults and its other serializers. It runs on a default start and with
+// workers. `--install` only downloads it.
+// Needs: Java.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';

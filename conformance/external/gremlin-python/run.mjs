@@ -1,4 +1,5 @@
-// gremlinpython, in a virtual environment with requirements.txt. `--install` only downloads it.
+// TinkerPop's Python driver. requirements.txt pins it, and `--install` only downloads it.
+// Needs: PyPI.
 import { start } from '../../../dist/cli/library.js';
 import { createGraph, KEY } from '../../harness/gremlin.mjs';
 import { installRequirements, runPython } from '../../harness/python.mjs';

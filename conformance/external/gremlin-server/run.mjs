@@ -1,5 +1,7 @@
-// Sends the same scripts to Gremlin Server and to Orrery, and compares results, their types, and errors.
-// `--seed N` and `--count N` choose the random traversals. `--record` writes the answers that `npm test` checks.
+// Sends fixed scripts and 3,000 seeded traversals to Gremlin Server 3.8.1 and to Orrery, and compares results,
+// their types, and errors. scripts.mjs lists the accepted differences. `--seed N` and `--count N` choose the
+// random traversals. `--record` writes the answers that `npm test` checks.
+// Needs: Java.
 import { on, once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

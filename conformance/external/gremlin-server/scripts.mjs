@@ -66,7 +66,7 @@ export const AGREED = [
   'g.V("a", "b").drop()',
 ];
 
-/** The servers must still differ in each. docs/apis/gremlin.md lists these differences for users. */
+/** The servers must still differ in each. docs/reference/gremlin-rules.md lists them for users. */
 export const DIFFERENCES = [
   {
     reason: 'As in Azure, and in TinkerPop before 3.8',

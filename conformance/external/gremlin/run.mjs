@@ -1,5 +1,6 @@
-// Runs public Gremlin test data against a built server: `npm run test:external gremlin -- FOLDER [SET]`.
-// SET: 3.4 (the default), 3.8, or 3.7 for the scenarios of 3.8 that cover the string, list and date steps.
+// Runs TinkerPop's scenarios and scripts that were recorded from Cosmos DB. Arguments: `FOLDER [SET]`. SET is
+// 3.4 (the default), 3.8, or 3.7 for the scenarios of 3.8 that cover the string, list and date steps.
+// Needs: The three archives that results.md names, in `gremlin`.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,5 +1,7 @@
-// Sends generated CQL and Gremlin requests to data of two sizes. It fails if a request's charge, which counts the
-// items and index entries read, grows faster than the request needs. It lists those whose CPU does, as CPU is noisy.
+// Sends 300 seeded CQL statements and as many traversals to data of two sizes, and fails if a charge grows
+// faster than its request needs. A charge counts the items and index entries read. Requests whose CPU grows
+// faster are only listed, as CPU is noisy. Takes `--seed`, `--count` and `--api`.
+// Needs: Nothing.
 import { parseArgs } from 'node:util';
 import { cpuMeter, settled } from '../../../bench/lib/process-figures.mjs';
 import { startOrrery } from '../../../bench/lib/servers.mjs';

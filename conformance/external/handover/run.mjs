@@ -1,8 +1,9 @@
-// The Java, Python and Go drivers of Cassandra and Gremlin, with their default settings, write while the leader
-// behind their node stops. Their connections move to the next leader, and no request may fail.
-//
-// Each program prints a line once it writes, and goes on until its input ends. It then compares what the server
-// has with its own count.
+// The Java, Python and Go drivers of Cassandra, and the Java and Python drivers of Gremlin, write while their
+// connections move to a new leader. They have their default settings, and no request may fail. Each program
+// prints a line once it writes, and goes on until its input ends. It then compares what the server has with
+// its own count.
+// Needs: Java; PyPI; Python with `cassandra-driver`; Go 1.27 and its module proxy; what `orrery cluster up`
+// needs.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

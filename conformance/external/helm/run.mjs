@@ -1,4 +1,5 @@
-// `npm run test:external helm`: lints and renders the chart with `helm` from PATH. It needs no Kubernetes.
+// Lints and renders the chart, without Kubernetes.
+// Needs: `helm`.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';

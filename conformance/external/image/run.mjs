@@ -1,5 +1,7 @@
-// `npm run test:external image`: builds the Dockerfile's images, starts each one's entry point as its user, and
-// uses it through a forwarded port. `--folder DIR` keeps the images, and `--only base|build|test` runs one step.
+// Builds both images of the Dockerfile on a base from `debootstrap`, starts each one's entry point as its
+// user, and uses it through a forwarded port. `--folder DIR` keeps the images, and `--only base|build|test`
+// runs one step.
+// Needs: Root, `buildah`, `debootstrap`, Debian's and npm's registries, and the default ports.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';

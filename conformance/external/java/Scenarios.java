@@ -187,7 +187,7 @@ public class Scenarios {
         Suite.check(sorted(pagesThrough("SELECT * FROM c", RANGE_CHANGES)), numbers(0, 40));
         var ordered = "SELECT * FROM c ORDER BY c.n";
         Suite.check(pagesThrough(ordered, List.of("split", "split")), numbers(0, 40));
-        // The client may ask for both the merged range and its upper part, and so repeat rows: see docs/apis/sql-limits.md.
+        // The client may ask for both the merged range and its upper part, and so repeat rows: see docs/reference/clients.md.
         Suite.check(pagesThrough(ordered, List.of("merge", "merge")).stream().distinct().toList(), numbers(0, 40));
         // A session that began before the merges reads its writes without a wait.
         var item = Item.of(7);

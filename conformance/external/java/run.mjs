@@ -1,5 +1,6 @@
 // The Java clients: Cosmos in direct and gateway mode, Spring Data Cosmos, and Table. pom.xml pins them.
 // JAVA_MODES=direct selects one mode.
+// Needs: Java; for the cluster, what `orrery cluster up` needs.
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -77,7 +78,7 @@ function commandOf(mode, scenario) {
   if (scenario === 'lifecycle') return java(TRUST, 'Lifecycle', mode);
   if (scenario === 'spring') return java(TRUST, 'SpringData', mode);
   if (scenario !== 'trust') return java(TRUST, 'Scenarios', mode, scenario);
-  // The two settings of docs/start/clients.md that need no trust store.
+  // The two settings of docs/reference/clients.md that need no trust store.
   const setting =
     mode === 'direct'
       ? 'EMULATOR_SERVER_CERTIFICATE_VALIDATION_DISABLED'

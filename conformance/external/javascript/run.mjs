@@ -1,4 +1,5 @@
 // The JavaScript client in the scenario that all NoSQL clients share. conformance/suites has its other tests.
+// Needs: Nothing.
 import { fileURLToPath } from 'node:url';
 import { LIFECYCLE_DEPLOYMENTS, runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
 

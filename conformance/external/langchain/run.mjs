@@ -1,4 +1,6 @@
-// LangChain's and LangGraph's stores for Cosmos DB and MongoDB, and examples/retrieval, with a real embedding model.
+// LangChain's stores for the NoSQL API, vCore and Atlas, LangGraph's store and checkpoint suite, and
+// examples/retrieval, with a real embedding model.
+// Needs: PyPI with Python 3.14, and a model from Hugging Face.
 import { fileURLToPath } from 'node:url';
 import { runScenarios, runStep, suiteArguments } from '../../harness/client-suite.mjs';
 import { installRequirements } from '../../harness/python.mjs';

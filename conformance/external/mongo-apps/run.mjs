@@ -1,6 +1,10 @@
-// Runs applications with their default options against a default server and its printed connection string.
-// Names select applications. `--mongod` runs them against a MongoDB replica set, to check the scenarios.
-// A pair of workers also runs in two distant regions. `--install` only downloads and compiles.
+// Runs Better Auth, MikroORM, migrate-mongo, agenda, Payload, Spring Data with automatic indexes, Django with
+// migrations, JobRunr and Hangfire. They have their default options, a default server and its printed
+// connection string. Two workers of agenda and of JobRunr must run each job once, also from two distant
+// regions. Names select applications. `--mongod` runs them against a MongoDB replica set, to check the
+// scenarios. `--install` only downloads and compiles.
+// Needs: npm's registry; Java; PyPI. Hangfire needs the .NET SDK 10; without it the others run, and the suite
+// counts as not run.
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';

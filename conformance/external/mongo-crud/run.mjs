@@ -1,5 +1,6 @@
 // Runs the MongoDB drivers' CRUD specification tests (unified format): results, errors and final contents.
 // Expected command events are not compared, because they test the driver.
+// Needs: `mongo/specjson.tgz`.
 import { deepStrictEqual, ok } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';

@@ -1,4 +1,6 @@
-// Moves data from mongod to Orrery through the files of MongoDB's tools, and compares each document's bytes.
+// Moves data from mongod to Orrery through dumps, also of time series, and `mongoexport`'s CSV, and compares
+// each document's bytes.
+// Needs: `mongod` and MongoDB's database tools.
 import { deepStrictEqual, ok } from 'node:assert';
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';

@@ -1,5 +1,6 @@
-// MongoDB's Kafka connector. The program passes records from its source task to its sink task, so it needs no
-// broker. pom.xml pins the connector.
+// MongoDB's Kafka connector validates its settings, and mirrors a collection. The program passes records from
+// its source task to its sink task, so it needs no broker. pom.xml pins the connector.
+// Needs: Java.
 import { runScenarios, suiteArguments } from '../../harness/client-suite.mjs';
 import { buildSuite, javaCommand } from '../../harness/maven.mjs';
 import { replicaSetVariables } from '../../harness/mongo-servers.mjs';

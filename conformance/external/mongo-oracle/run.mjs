@@ -1,5 +1,7 @@
-// Replays the recorded regression cases of microsoft/documentdb, and groups the misses.
-// Usage: npm run test:external mongo-oracle -- FOLDER [--only PATTERN] [--mongod] [--report FILE] [--baseline FILE]
+// Replays the recorded regression cases of microsoft/documentdb, and groups the misses. Arguments: `FOLDER
+// [--only PATTERN]`. Many cases differ from MongoDB: run `--mongod --report FILE` first, then `--baseline
+// FILE`, to list only the misses that mongod gets right.
+// Needs: `mongo/oracle.tgz`.
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

@@ -1,4 +1,5 @@
 // Runs mongosh, pymongo, mongodump, mongorestore, mongostat and mongotop from PATH against a fresh server.
+// Needs: `mongosh`, `mongodump`, `mongorestore`, `mongostat`, `mongotop`, and Python with `pymongo`.
 import { deepStrictEqual, match } from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,6 @@
-// Checks that fixtures/mongo-rights.txt, which judges Orrery's roles, is what mongod 7 does. --record writes it.
+// Checks that fixtures/mongo-rights.txt, against which the slow tier tests Orrery's roles, is what MongoDB
+// does. `--record` writes it.
+// Needs: `mongod` 7.0.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { MongoClient } from 'mongodb';

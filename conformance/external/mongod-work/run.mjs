@@ -1,3 +1,7 @@
+// Compares joins, views, unions, windows, text and geometry with mongod's, at two sizes. It fails where an
+// answer differs, or takes over ten times mongod's documents, and lists where CPU grows faster. Takes
+// `--seed`, `--queries`, `--shapes` and `--warm-seconds`.
+// Needs: `mongod` 7.0.
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { cpuMeter, settled } from '../../../bench/lib/process-figures.mjs';
 import {

@@ -1,5 +1,9 @@
 // Sends the same random filters, updates, pipelines, indexes, collations and transactions to Orrery and
-// mongod 7, and compares the answers and change events. mongod also judges how regions merge updates.
+// mongod, and compares the answers and change events. Updates that regions have merged are compared with
+// mongod's serial outcomes. Takes `--seed`. With `--workers 3`, collections span three shards and transactions
+// are left out. index-work.mjs renews the record of index-work.slow.test.ts, and javascript.mjs that of
+// javascript.slow.test.ts.
+// Needs: `mongod` 7.0.
 import { parseArgs } from 'node:util';
 import { BSON } from 'mongodb';
 import { canonical, run, startOrrery, startReplicaSet } from '../../harness/mongo-servers.mjs';

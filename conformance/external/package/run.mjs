@@ -1,5 +1,7 @@
-// `npm run test:external package`: a new user's first minutes. From a fresh clone of HEAD, and from its tarball,
-// `npm start` must serve the manual's first program of each API, unchanged and on the default ports.
+// Runs the manual's program of each API against `npm start`: in a fresh clone of `HEAD`, in a project that
+// installs its tarball, and in the unpacked tarball. These are a new user's first minutes, so the programs and
+// the ports stay unchanged.
+// Needs: `git`, npm's registry, and the default ports.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -14,11 +16,11 @@ import { notRun, requireProgram } from '../../harness/requirements.mjs';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const DEFAULT_PORTS = [8081, 8082, 8083, 8084, 8090, 8901, 8902, 10255, 10350];
-/** Each page, and what its first program prints. */
+/** Each page, and a part of what its program prints. */
 const FIRST_PROGRAMS = {
   'README.md': '5 + 3 = 8\n1 sold, 0 left',
   'docs/apis/mongo.md': "customer: 'Ada'",
-  'docs/apis/cassandra.md': 'total: 9.5',
+  'docs/apis/cassandra.md': '"total": 9.5',
   'docs/apis/gremlin.md': "'ada'",
   'docs/apis/table.md': "rowKey: 'mars'",
 };
@@ -55,8 +57,8 @@ async function expectServes(cwd) {
   try {
     assert.ok(await within(60_000, isReady, 'npm start is not ready'), 'npm start has ended');
     for (const [page, printed] of Object.entries(FIRST_PROGRAMS)) {
-      const [, program] = /^```js\n(.*?)^```$/ms.exec(readFileSync(join(clone, page), 'utf8'));
-      writeFileSync(join(reader, 'main.mjs'), program);
+      const blocks = readFileSync(join(clone, page), 'utf8').matchAll(/^```js\n(.*?)^```$/gms);
+      writeFileSync(join(reader, 'main.mjs'), [...blocks].map(([, code]) => code).join('\n'));
       const output = run(reader, process.execPath, 'main.mjs');
       assert.ok(output.includes(printed), `the program of ${page} printed: ${output}`);
     }

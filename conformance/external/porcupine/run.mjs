@@ -1,5 +1,9 @@
-// Porcupine checks the lightweight transactions of gocql while regions restart and fail over,
-// and compare-and-set through NoSQL, MongoDB and Table.
+// Porcupine checks gocql's lightweight transactions, and compare-and-set through NoSQL, MongoDB and Table,
+// under faults. The transactions run through restarts, failovers, switchovers of PostgreSQL, frozen nodes and
+// a hung standby, and a planted stale read must be rejected. Compare-and-set runs by default and with a home,
+// under cuts, kills, takeovers and moves, and must be rejected with `--merge`. `--on NAME` selects a
+// deployment.
+// Needs: Go 1.27 and its module proxy; for the cluster, what `orrery cluster up` needs.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

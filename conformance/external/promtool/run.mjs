@@ -1,4 +1,5 @@
-// `npm run test:external promtool`: Prometheus's own checks of `/metrics` and of `deploy/monitoring`.
+// Prometheus's own checks of `/metrics`, the alert rules and the dashboard's queries.
+// Needs: `promtool`, of Debian's `prometheus`.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

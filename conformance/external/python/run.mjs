@@ -1,4 +1,5 @@
-// The Python client, synchronous and asynchronous, in a virtual environment with requirements.txt.
+// The Python client of the NoSQL API, synchronous and asynchronous. requirements.txt pins it.
+// Needs: PyPI, and Debian's `python3-azure-cosmos`; for the cluster, what `orrery cluster up` needs.
 import { fileURLToPath } from 'node:url';
 import { start } from '../../../dist/cli/library.js';
 import {

@@ -1,4 +1,5 @@
 // The last Rust client before its rewrite, which requires more response headers than any other.
+// Needs: Rust 1.100, a C compiler, and crates.io.
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { cacheFolder, runScenarios, runStep, suiteArguments } from '../../harness/client-suite.mjs';

@@ -1,4 +1,6 @@
-// The Rust client with its default features. Cargo.lock pins it. The first build takes several minutes.
+// The Rust client of the NoSQL API, with its default features. Cargo.lock pins it. The first build takes
+// several minutes.
+// Needs: Rust 1.100, a C compiler, and crates.io.
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {

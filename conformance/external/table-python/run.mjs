@@ -1,4 +1,5 @@
-// Runs Python's azure-data-tables against a built server: `npm run test:external table-python`.
+// The Python client of the Table API.
+// Needs: Python with `azure-data-tables`.
 import { start } from '../../../dist/cli/library.js';
 import { pythonWith, runPython } from '../../harness/python.mjs';
 

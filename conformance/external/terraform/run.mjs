@@ -1,4 +1,7 @@
-// Applies main.tf to a fresh server, demands a plan without changes, and destroys it all.
+// Applies an account of each API, demands a plan without changes, and destroys it all. main.tf has the
+// accounts.
+// Needs: `terraform`, and azurerm 4.74.0 in the plugin folder `terraform`, such as conda-forge's
+// `terraform-provider-azurerm`.
 import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,5 +1,6 @@
-// `start()` from the package's tarball under four test runners, none of which has any setting.
+// `start()` from the package's tarball under Jest, Vitest, Mocha and `node:test`, each without settings.
 // `--install` only fills npm's cache, for a later run without a network.
+// Needs: npm's registry.
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

@@ -1,5 +1,7 @@
-// `npm run test:external windows [-- NODE_FLAGS]`: installs the packed build, and runs `scenarios.mjs` on Node.js
-// for Windows. On another system that takes Wine, and the node.exe in WINDOWS_NODE or else conda-forge's.
+// Installs the packed build, and runs scenarios.mjs on Node.js for Windows. Arguments are flags for Node.js.
+// On another system that takes Wine, and the node.exe in WINDOWS_NODE or else conda-forge's. SMALL_DISK names
+// a volume to fill; on Linux the suite mounts one if it may.
+// Needs: npm's registry. Windows, or `wine` with `micromamba` or a node.exe in `WINDOWS_NODE`.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';

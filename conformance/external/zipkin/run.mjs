@@ -1,4 +1,5 @@
 // Zipkin creates its schema in a default account of three regions, stores spans, and finds their traces.
+// Needs: Java.
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -47,7 +47,7 @@ function renderFunctions(): string {
     'type checks return `false`. A wrong number of arguments is error SC2050, and an unknown function SC2005.',
     '',
     'String lengths and positions count UTF-16 code units. Most emoji have two, so `LEFT` can cut one in half.',
-    'The cases in `test/semantics` define the edge cases. [SQL queries](sql.md) describes the language.',
+    'The cases in `test/semantics` define the edge cases. [SQL queries](../apis/sql.md) describes the language.',
     '',
     'This page is generated from `src/sql/functions`: `npx vitest run sql/reference -u` regenerates it.',
     '',
@@ -62,8 +62,8 @@ function renderFunctions(): string {
   ].join('\n');
 }
 
-test('docs/apis/sql-functions.md has the functions of the table', async () => {
-  await expect(renderFunctions()).toMatchFileSnapshot('../../../docs/apis/sql-functions.md');
+test('docs/reference/sql-functions.md has the functions of the table', async () => {
+  await expect(renderFunctions()).toMatchFileSnapshot('../../../docs/reference/sql-functions.md');
 });
 
 test('each query of docs/apis/sql.md has the result that it shows', async () => {
@@ -72,7 +72,7 @@ test('each query of docs/apis/sql.md has the result that it shows', async () => 
   onTestFinished(() => deployment.close());
   await deployment.makeContainer();
   const client = sqlClient(deployment);
-  for (const item of JSON.parse(/```json\n(.*?)```/s.exec(page)[1])) await client.upsert(item);
+  for (const item of JSON.parse(/```json orders\.json\n(.*?)```/s.exec(page)[1])) await client.upsert(item);
   const queries = [...page.matchAll(/^```sql\n(.*?)^```/gms)].flatMap(([, block]) => block.split('\n\n'));
   expect(queries.length).toBeGreaterThan(12);
   for (const [query, result] of queries.map((example) => example.split('\n--> ')))
