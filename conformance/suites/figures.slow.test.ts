@@ -1,8 +1,10 @@
 /** Official clients of all five APIs keep their own tally, which every figure of the server must equal. */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { CosmosClient } from '@azure/cosmos';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { countersOf } from '../fixtures/counters.ts';
 import { IS_CLUSTER, processLayouts } from '../harness/deployment.ts';
+import { KEY } from '../harness/gremlin.mjs';
 import { runCommand } from '../harness/server-process.ts';
 import { TestedServer } from '../harness/tested-server.ts';
 
@@ -220,6 +222,28 @@ describe.each(processLayouts('--isolation none', '--isolation process --workers 
     await Promise.all(['mongo', 'cassandra', 'gremlin'].map((api) => clients.B[api].close()));
     await expectRequests();
     await server.faults.start('B');
+  }, 90_000);
+
+  test('the lag counts each item of a bulk request, also after a split', async () => {
+    const connectionPolicy = { enableEndpointDiscovery: false };
+    const client = new CosmosClient({ endpoint: server.regions[0].endpoint, key: KEY, connectionPolicy });
+    const { container } = await client
+      .database('lab')
+      .containers.create({ id: 'bulk', partitionKey: '/pk', throughput: 10_000 });
+    const lag = () => metric('replication_lag_operations', /region="B"/);
+    await server.faults.quiesce();
+    await server.cutAll();
+    const create = (_, n) => ({
+      operationType: 'Create',
+      partitionKey: `${n % 7}`,
+      resourceBody: { id: `${n}`, pk: `${n % 7}` },
+    });
+    await container.items.executeBulkOperations(Array.from({ length: 301 }, create));
+    expect(await lag()).toBe(301);
+    expect(await ask('POST', '/split', { container: 'lab/bulk' })).toMatchObject({ isDone: true });
+    await container.items.create({ id: 'last', pk: '0' });
+    expect(await lag()).toBe(302);
+    client.dispose();
   }, 90_000);
 
   test("a dead writer's last writes stay as lag", async () => {

@@ -13,13 +13,18 @@ export interface Lag {
   readonly ms: number;
 }
 
+/** Log entries of nearly one age. After a split, each child has a share of their `operations`. */
+interface Run extends Lag {
+  readonly entries: number;
+}
+
 /** The durable writes that one region has in one range. */
 export interface RangeProgress {
   readonly container: string;
   readonly pkRangeId: string;
   readonly vector: readonly (readonly [origin: number, count: number])[];
   /** The region's own newest writes that some other region has not confirmed, as runs, oldest first. */
-  readonly unconfirmed?: readonly Lag[];
+  readonly unconfirmed?: readonly Run[];
 }
 
 export interface ProgressReading {
@@ -49,7 +54,7 @@ export class ReplicationLags {
   readonly #runtime: Pick<Runtime, 'monotonicMs'>;
   readonly #readings = new Map<string, ProgressReading>();
   /** When each backlog was first read. A region's reading repeats the ranges of a silent shard. */
-  readonly #readAtMs = new WeakMap<readonly Lag[], number>();
+  readonly #readAtMs = new WeakMap<readonly Run[], number>();
 
   constructor(runtime: Pick<Runtime, 'monotonicMs'>) {
     this.#runtime = runtime;
@@ -95,22 +100,28 @@ export class ReplicationLags {
       const sinceMs = nowMs - this.#readAtMs.getOrInsert(unconfirmed, nowMs);
       const { operations, ms } = newest(unconfirmed, countIn(range) - countIn(held.get(rangeKey(range))));
       if (operations === 0 || container === undefined) continue;
-      const lag = { operations, ms: Math.round(ms + sinceMs) };
+      const lag = { operations: whole(operations), ms: Math.round(ms + sinceMs) };
       sum.ranges.set(rangeKey(range), lag);
       if (isProbeContainer(container)) continue;
       sum.operations += operations;
       sum.ms = Math.max(sum.ms, lag.ms);
     }
-    return sum;
+    return { ...sum, operations: whole(sum.operations) };
   }
 }
 
-/** The newest `count` writes of `runs`, or all of them. */
-function newest(runs: readonly Lag[], count: number): Lag {
-  let found = NO_LAG;
-  for (const { operations, ms } of runs.toReversed()) {
-    if (found.operations >= count) break;
-    found = { operations: Math.min(count, found.operations + operations), ms };
+/** Rounds a sum of shares, but never to none. */
+function whole(operations: number): number {
+  return operations > 0 ? Math.max(1, Math.round(operations)) : 0;
+}
+
+/** The writes in the newest `count` entries of `runs`, or in all of them. */
+function newest(runs: readonly Run[], count: number): Lag {
+  let [found, left] = [NO_LAG, count];
+  for (const { entries, operations, ms } of runs.toReversed()) {
+    if (left <= 0) break;
+    found = { operations: found.operations + operations * Math.min(1, left / entries), ms };
+    left -= entries;
   }
   return found;
 }

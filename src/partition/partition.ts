@@ -232,6 +232,10 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
     return Math.max(this.durable.coveredLsn(vector), vector.coversAll(base.vector) ? base.lsn : 0);
   }
 
+  get ownItemWrites(): number {
+    return this.durable.ownItemWrites;
+  }
+
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
     return this.history.log.readWithin(this.#options.descent?.range, fromLsn, bytesMax);
   }

@@ -7,6 +7,11 @@ export interface ReplicatedPartition {
   readonly number: PartitionNumber;
   /** The writes that are durable and applied in this region. Mutated in place; clone it to retain it. */
   readonly vector: VersionVector;
+  /**
+   * A running count of this region's durable puts and deletes, from an arbitrary start. `vector` counts
+   * entries, and an entry can hold many of them or none.
+   */
+  readonly ownItemWrites: number;
   readonly prepared: Pick<PreparedParts, 'hasFinished' | 'isFenced' | 'isReplaced' | 'own'>;
   /** While its views are being repaired, its log can be read, but it receives nothing. */
   readonly isSuspended: boolean;

@@ -33,6 +33,7 @@ interface Disk {
 class ArrayPartition implements ReplicatedPartition {
   readonly number: number;
   readonly vector = new VersionVector();
+  readonly ownItemWrites = 0;
   readonly #applied = new VersionVector();
   readonly #table: ArrayTable;
   readonly durable: Uint8Array[];

@@ -24,7 +24,8 @@ export class DurableLog {
   readonly vector: VersionVector;
   readonly positions: Positions;
   #lsn: Lsn;
-  readonly #inFlight: { lsn: Lsn; origin: Origin; n: number }[] = [];
+  #ownItemWrites = 0;
+  readonly #inFlight: { lsn: Lsn; origin: Origin; n: number; ownItemWrites: number }[] = [];
   readonly #waiters = new Waiters();
 
   constructor({ lsn, vector }: Pick<Position, 'lsn' | 'vector'>) {
@@ -38,9 +39,20 @@ export class DurableLog {
     return this.#lsn;
   }
 
+  /** See ReplicatedPartition. */
+  get ownItemWrites(): number {
+    return this.#ownItemWrites;
+  }
+
   /** Registers an entry that is in flight. */
   begin(lsn: Lsn, { origin, n }: Dot): void {
-    this.#inFlight.push({ lsn, origin, n });
+    this.#inFlight.push({ lsn, origin, n, ownItemWrites: 0 });
+  }
+
+  /** Counts a put or delete of this region once the newest entry in flight is durable. */
+  noteOwnItemWrite(): void {
+    const entry = this.#inFlight.at(-1);
+    if (entry !== undefined) entry.ownItemWrites++;
   }
 
   /** Records that the log is durable up to `lsn`, and wakes the waiters. */
@@ -52,6 +64,7 @@ export class DurableLog {
       if (entry.lsn > lsn) break;
       this.vector.advance(entry.origin, entry.n);
       this.positions.note(entry.lsn, this.vector);
+      this.#ownItemWrites += entry.ownItemWrites;
       done++;
     }
     this.#inFlight.splice(0, done);

@@ -77,6 +77,11 @@ export class Sequencer {
     this.applied.noteItem(operation);
     this.watches.note(key);
     this.notices.note(key, before, operation);
+    if (
+      operation.dot.origin === this.options.origin &&
+      (operation.kind === 'put' || operation.kind === 'delete')
+    )
+      this.durable.noteOwnItemWrite();
     if (operation.kind !== 'delete' || !isWholeKey(key)) return this.#items.apply(key, before, operation);
     for (const bound of operation.incarnations) this.applied.noteNumber(bound);
     const { dot, incarnations: bounds, isDecided, generation } = operation;

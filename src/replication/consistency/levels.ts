@@ -11,12 +11,17 @@ import { type Dot, type Origin, VersionVector } from '../../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../../log/index.ts';
 import type { PartitionTable } from '../../partition/index.ts';
 import { leftOf } from '../pull/lost-writes.ts';
-import { type Lag, Reports } from '../pull/reports.ts';
+import { Reports } from '../pull/reports.ts';
 import type { CommitWait } from './commit-positions.ts';
 import { type ChangeQuorum, CommitTracker } from './commit-tracker.ts';
 import type { LevelContext, LevelDemand } from './level-context.ts';
 import { ReadLeases } from './read-leases.ts';
-import { type AgeListener, ReplicationLag, type ReplicationLagOptions } from './replication-lag.ts';
+import {
+  type AgeListener,
+  ReplicationLag,
+  type ReplicationLagOptions,
+  type UnconfirmedRun,
+} from './replication-lag.ts';
 import { StalenessBound } from './staleness-bound.ts';
 
 export interface LevelsOptions extends Pick<ReplicationLagOptions, 'runtime' | 'heardBefore'> {
@@ -166,7 +171,7 @@ export class Levels {
   }
 
   /** See ReplicationLag. */
-  unconfirmed(partition: PartitionNumber): Lag[] {
+  unconfirmed(partition: PartitionNumber): UnconfirmedRun[] {
     return this.#replicationLag.unconfirmed(partition, this.#demand.members);
   }
 

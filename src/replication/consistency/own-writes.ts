@@ -10,6 +10,8 @@ const SPACING_MS = 1;
 interface Mark {
   /** The counter of the last write that the mark covers. */
   n: number;
+  /** How many items those writes have put or deleted. */
+  items: number;
   /** When the first of them became durable, on the monotonic clock. */
   readonly atMs: number;
 }
@@ -33,23 +35,27 @@ export class OwnWrites {
     this.#unmarked = since;
   }
 
-  /** A copy for a split child, whose log begins with this partition's. */
+  /**
+   * A copy for a split child, whose log begins with this partition's. Each child takes half of the items, so
+   * that their sum stays right.
+   */
   copy(): OwnWrites {
     const copy = new OwnWrites(this.#since);
-    copy.#marks = this.#marks.map((mark) => ({ ...mark }));
+    copy.#marks = this.#marks.map((mark) => ({ ...mark, items: mark.items / 2 }));
     copy.#unmarked = this.#unmarked;
     return copy;
   }
 
-  note(n: number, nowMs: number): void {
+  note(n: number, nowMs: number, items: number): void {
     const last = this.#marks.at(-1);
     if (n <= (last?.n ?? this.#unmarked)) return;
     if (last !== undefined && nowMs - last.atMs < SPACING_MS) {
       last.n = n;
+      last.items += items;
       return;
     }
     if (this.#marks.length >= MARKS_MAX) this.#thin(nowMs);
-    this.#marks.push({ n, atMs: nowMs });
+    this.#marks.push({ n, items, atMs: nowMs });
   }
 
   /**
@@ -61,13 +67,15 @@ export class OwnWrites {
     for (const [place, mark] of this.#marks.entries()) {
       const last = thinned.at(-1);
       const endMs = this.#marks[place + 1]?.atMs ?? nowMs;
-      if (last !== undefined && endMs - last.atMs <= BLUR * (nowMs - endMs)) last.n = mark.n;
-      else thinned.push(mark);
+      if (last !== undefined && endMs - last.atMs <= BLUR * (nowMs - endMs)) {
+        last.n = mark.n;
+        last.items += mark.items;
+      } else thinned.push(mark);
     }
     const [first, second] = thinned;
     // This happens only after years, or with an unlucky pattern of write times.
     if (thinned.length >= MARKS_MAX && first !== undefined && second !== undefined)
-      thinned.splice(0, 2, { n: second.n, atMs: first.atMs });
+      thinned.splice(0, 2, { n: second.n, items: first.items + second.items, atMs: first.atMs });
     assert(thinned.length < MARKS_MAX, 'merging makes room for a mark');
     this.#marks = thinned;
   }
@@ -103,15 +111,17 @@ export class OwnWrites {
   }
 
   /**
-   * Calls `tell` for each mark of the writes in (`before`, `until`], oldest first, with its time and count.
+   * Calls `tell` for each mark of the writes in (`before`, `until`], oldest first, with its time and count,
+   * and their share of its items.
    */
-  each(before: number, until: number, tell: (atMs: number, count: number) => void): void {
+  each(before: number, until: number, tell: (atMs: number, count: number, items: number) => void): void {
     let place = this.#positionAfter(before);
     let told = Math.max(before, this.#marks[place - 1]?.n ?? this.#unmarked);
     for (let mark = this.#marks[place]; mark !== undefined && told < until; mark = this.#marks[++place]) {
       const upTo = Math.min(until, mark.n);
       assert(upTo > told, 'the marks are in the order of their writes');
-      tell(mark.atMs, upTo - told);
+      const covered = mark.n - (this.#marks[place - 1]?.n ?? this.#unmarked);
+      tell(mark.atMs, upTo - told, (mark.items * (upTo - told)) / covered);
       told = upTo;
     }
   }

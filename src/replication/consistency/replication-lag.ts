@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts';
 import type { Origin } from '../../causality/index.ts';
 import type { PartitionNumber } from '../../log/index.ts';
-import type { PartitionTable } from '../../partition/index.ts';
+import type { PartitionTable, ReplicatedPartition } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Lag, Reports } from '../pull/reports.ts';
 import { EarlierWrites } from './earlier-writes.ts';
@@ -34,6 +34,11 @@ export interface Backlog {
   readonly ms: number;
 }
 
+/** Log entries of nearly one age. `operations` counts the items that they put or delete. */
+export interface UnconfirmedRun extends Lag {
+  readonly entries: number;
+}
+
 /** Receives a count of writes that became durable here `ms` milliseconds ago. */
 export type AgeListener = (ms: number, count: number) => void;
 
@@ -44,6 +49,8 @@ export type AgeListener = (ms: number, count: number) => void;
 export class ReplicationLag {
   readonly #options: ReplicationLagOptions;
   readonly #own = new Map<PartitionNumber, OwnWrites>();
+  /** Each partition's `ownItemWrites` at its newest mark. */
+  readonly #markedItems = new WeakMap<ReplicatedPartition, number>();
   readonly #earlier = new Map<PartitionNumber, EarlierWrites>();
 
   constructor(options: ReplicationLagOptions) {
@@ -56,12 +63,20 @@ export class ReplicationLag {
     this.#own.set(partition, own ?? new OwnWrites(count));
     const { runtime, self, table } = this.#options;
     const opened = table.get(partition);
-    if (opened !== undefined) this.#earlier.set(partition, new EarlierWrites(runtime, self, opened));
+    if (opened === undefined) return;
+    this.#earlier.set(partition, new EarlierWrites(runtime, self, opened));
+    this.#markedItems.set(opened, opened.ownItemWrites);
   }
 
   /** Records that `count` local writes are now durable. */
   durable(partition: PartitionNumber, count: number): void {
-    this.#own.get(partition)?.note(count, this.#options.nowMs());
+    const { table, nowMs } = this.#options;
+    const instance = table.get(partition);
+    if (instance === undefined) return;
+    // A repair replaces the instance without notice, and the new one counts from another start.
+    const before = this.#markedItems.get(instance) ?? instance.ownItemWrites - 1;
+    this.#own.get(partition)?.note(count, nowMs(), instance.ownItemWrites - before);
+    this.#markedItems.set(instance, instance.ownItemWrites);
   }
 
   dropped(partition: PartitionNumber): void {
@@ -95,26 +110,28 @@ export class ReplicationLag {
   }
 
   /** The local writes that one of `origins` is not known to have, as runs of nearly one age, oldest first. */
-  unconfirmed(partition: PartitionNumber, origins: readonly Origin[]): Lag[] {
+  unconfirmed(partition: PartitionNumber, origins: readonly Origin[]): UnconfirmedRun[] {
     const { self, table } = this.#options;
     const written = table.get(partition)?.vector.get(self) ?? 0;
     const confirmed = Math.min(
       ...origins.map((origin) => (origin === self ? written : this.#heard(partition, origin, self))),
     );
     if (confirmed >= written) return [];
-    const runs: { operations: number; ms: number }[] = [];
+    const runs: { entries: number; operations: number; ms: number }[] = [];
+    const nowMs = this.#options.nowMs();
     let earlier = written - confirmed;
-    this.ages(partition, confirmed, written, (ms, operations) => {
-      const last = runs.at(-1);
-      earlier -= operations;
-      if (last !== undefined && ms >= (1 - RUN_BLUR) * last.ms) last.operations += operations;
-      else runs.push({ operations, ms });
+    this.#own.get(partition)?.each(confirmed, written, (atMs, entries, operations) => {
+      const [last, ms] = [runs.at(-1), nowMs - atMs];
+      earlier -= entries;
+      if (last !== undefined && ms >= (1 - RUN_BLUR) * last.ms) {
+        last.entries += entries;
+        last.operations += operations;
+      } else runs.push({ entries, operations, ms });
     });
     if (earlier === 0) return runs;
-    return [
-      { operations: earlier, ms: this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0 },
-      ...runs,
-    ];
+    // Only the log knows the items of the entries from before the restart, so each counts as one.
+    const ms = this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0;
+    return [{ entries: earlier, operations: earlier, ms }, ...runs];
   }
 
   /** Forgets the ages of the writes that all of `origins` have. */
