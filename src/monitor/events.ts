@@ -27,12 +27,16 @@ type Happening = Omit<AccountEvent, 'time'>;
 export const EVENTS_MAX = 500;
 const FILE = 'events';
 const PHASES = { joining: 'is joining', leaving: 'is leaving', offline: 'is offline', online: 'is online' };
+const HEALTH = {
+  region: { up: 'answers again', down: 'does not answer' },
+  link: { up: 'is back', down: 'is down' },
+};
 
 /** The latest events of an account, except those of its alerts. */
 export class Events {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
-  /** Regions and links, as the subjects of their messages. */
-  readonly #down = new Set<string>();
+  /** The regions that answered the last health check; undefined before the first. */
+  #answered: ReadonlySet<string> | undefined;
   #events: readonly AccountEvent[] = [];
   #saved = this.#events;
 
@@ -70,25 +74,30 @@ export class Events {
     const readings = answering.filter(({ region }) => names.includes(region));
     for (const name of names) {
       const isUp = readings.some(({ region }) => region === name);
-      this.#noteChanged('region', name, isUp, isUp ? 'answers again' : 'does not answer');
+      this.#noteChanged('region', name, isUp);
     }
+    const answered = this.#answered;
+    this.#answered = new Set(readings.map(({ region }) => region));
     const isBroken = ({ peers }: RegionReading, to: RegionReading) =>
       peers.some(({ region, isConnected, isRelayed }) => region === to.region && !isConnected && !isRelayed);
     return readings.flatMap((one) =>
       readings.flatMap((other) => {
         if (one.region >= other.region) return [];
         const isUp = !isBroken(one, other) && !isBroken(other, one);
+        // The others may not have reconnected yet to a region that has just started.
+        if (!isUp && [one, other].some(({ region }) => answered?.has(region) === false)) return [];
         const link = `The link between ${one.region} and ${other.region}`;
-        return this.#noteChanged('link', link, isUp, isUp ? 'is back' : 'is down');
+        return this.#noteChanged('link', link, isUp);
       }),
     );
   }
 
-  #noteChanged(kind: AccountEvent['kind'], subject: string, isUp: boolean, news: string): string[] {
-    if (isUp !== this.#down.has(subject)) return [];
-    if (isUp) this.#down.delete(subject);
-    else this.#down.add(subject);
-    const message = `${subject} ${news}.`;
+  /** The log itself tells what is down, so an outage that a restart ends gets its closing event too. */
+  #noteChanged(kind: keyof typeof HEALTH, subject: string, isUp: boolean): string[] {
+    const [up, down] = [`${subject} ${HEALTH[kind].up}.`, `${subject} ${HEALTH[kind].down}.`];
+    const last = this.#events.find(({ message }) => message === up || message === down)?.message ?? up;
+    const message = isUp ? up : down;
+    if (message === last) return [];
     this.#add([{ kind, message }]);
     return [message];
   }
