@@ -18,6 +18,7 @@ interface ReplicationLine {
 /** The fields of a region in `/topology` that `status` uses. */
 interface TopologyLine {
   readonly name: string;
+  readonly status: string;
   readonly isRunning: boolean;
   readonly peers: readonly {
     readonly region: string;
@@ -132,11 +133,12 @@ function brokenLinksOf(regions: readonly TopologyLine[]): { from: string; to: st
 
 function describeReplication(regions: readonly TopologyLine[], lines: readonly ReplicationLine[]): string[] {
   const width = Math.max(0, ...regions.map(({ name }) => name.length));
-  return regions.flatMap(({ name, isRunning, peers }) => {
+  return regions.flatMap(({ name, status, isRunning, peers }) => {
     const own = lines.filter(({ region }) => region === name);
     const operations = peers.reduce((total, { lag }) => total + lag.operations, 0);
     const ms = Math.round(Math.max(0, ...peers.map(({ lag }) => lag.ms)));
-    const lag = `lag ${operations} operations ${ms} ms`;
+    // The monitor compares only the regions that serve.
+    const lag = status === 'online' ? `lag ${operations} operations ${ms} ms` : status;
     if (own.length === 0)
       return isRunning || peers.length === 0 ? [] : `${name.padEnd(width)}  not running  ${lag}`;
     const sum = (field: 'siblings' | 'tombstones' | 'conflicts'): number =>

@@ -163,22 +163,30 @@ describe('orrery status', () => {
   test('one line for each region, with its whole lag, and one for each broken link', async () => {
     const [west, north, asia] = ['West US', 'North Europe', 'East Asia'];
     const peer = (region, isConnected, operations, ms) => ({ region, isConnected, lag: { operations, ms } });
+    const online = { status: 'online' };
     const regions = [
-      { name: west, isRunning: true, peers: [peer(north, false, 3, 40.0563), peer(asia, false, 9, 10)] },
-      { name: north, isRunning: true, peers: [peer(west, true, 0, 0), peer(asia, false, 0, 0)] },
-      { name: asia, isRunning: false, peers: [peer(west, false, 5, 7000)] },
+      {
+        name: west,
+        ...online,
+        isRunning: true,
+        peers: [peer(north, false, 3, 40.0563), peer(asia, false, 9, 10)],
+      },
+      { name: north, ...online, isRunning: true, peers: [peer(west, true, 0, 0), peer(asia, false, 0, 0)] },
+      { name: asia, ...online, isRunning: false, peers: [peer(west, false, 5, 7000)] },
+      { name: 'Japan East', status: 'offline', isRunning: true, peers: [peer(west, true, 0, 0)] },
     ];
     answers['GET /readyz'] = { status: 200, body: { status: 'ready' } };
     answers['GET /topology'] = { status: 200, body: { regions } };
     answers['GET /replication'] = {
       status: 200,
-      body: [west, north, west].map((region) => ({ ...line, region })),
+      body: [west, north, west, 'Japan East'].map((region) => ({ ...line, region })),
     };
     expect((await run(status, ['--management', management])).out).toEqual([
       'ready',
       'West US       read/write  partitions 2  lag 12 operations 40 ms  siblings 2  tombstones 0  conflicts 0',
       'North Europe  read/write  partitions 1  lag 0 operations 0 ms  siblings 1  tombstones 0  conflicts 0',
       'East Asia     not running  lag 5 operations 7000 ms',
+      'Japan East    read/write  partitions 1  offline  siblings 1  tombstones 0  conflicts 0',
       'The link from North Europe to West US is down.',
       ...sections,
     ]);
