@@ -29,6 +29,8 @@ interface Props {
 }
 
 const HEIGHT = 180;
+/** Of a digit of an axis, in the widest of the usual fonts. */
+const DIGIT_WIDTH = 7.5;
 const COLOURS = ['info', 'good', 'warn', 'muted', 'bad', 'text'];
 
 function rangeOf(unit: string, low: number, high: number): [number, number] {
@@ -68,6 +70,8 @@ function optionsOf(host: HTMLElement, { lines, unit, isDelay, marks = [] }: Prop
     width: host.clientWidth,
     height: HEIGHT,
     ms: 1,
+    // Half of the last time can lie beyond the plot.
+    padding: [null, 4 * DIGIT_WIDTH, null, null],
     hooks: { draw: [(plot) => drawMarks(plot, marks, colour('warn'))] },
     cursor: { drag: { x: false }, y: false },
     scales: {
@@ -83,7 +87,12 @@ function optionsOf(host: HTMLElement, { lines, unit, isDelay, marks = [] }: Prop
         grid: { show: false },
         values: (_plot, ticks) => ticks.map((tick) => tick && formatX(tick)),
       },
-      { ...axis, size: 74, values: (_plot, ticks) => ticks.map(formatY) },
+      {
+        ...axis,
+        size: (_plot, labels) =>
+          DIGIT_WIDTH * (1 + Math.max(9, ...(labels ?? []).map(({ length }) => length))),
+        values: (_plot, ticks) => ticks.map(formatY),
+      },
     ],
     series: [
       { label: isDelay ? 'After' : 'Time', value: (_plot, ms) => (ms === null ? '' : formatX(ms)) },
