@@ -18,6 +18,9 @@ export type Grant = 'all' | 'read' | { readonly resourceToken: string; readonly 
 /** Percent-encoded or not; the signature is base64url, which needs no escapes. */
 const RESOURCE_TOKEN = /^type(?:=|%3d)resource(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
 
+const MASTER_PREFIX = /type(?:=|%3d)master(?:&|%26)ver(?:=|%3d)1(?:\.|%2e)0(?:&|%26)sig(?:=|%3d)/iy;
+const PERCENT = 0x25;
+
 const BEARER_TOKEN = /^type(?:=|%3d)aad(?:&|%26)ver(?:=|%3d)1\.0(?:&|%26)sig(?:=|%3d)(.*)$/i;
 
 /** The Entra token that the request carries in place of a signature, if any. */
@@ -30,7 +33,9 @@ const SKEW_MS_MAX = 15 * 60_000;
 /** The size of each of the two generations of the cache of verified signatures. */
 const REMEMBERED_MAX = 4096;
 /** A signature is cached if it comes again within about this many others that were not cached. */
-const SIGHTINGS = 1024;
+const SIGHTINGS = 2048;
+/** A signature is a hash already, so its first characters tell it from others. */
+const SIGHTED_LENGTH = 8;
 
 /** A request whose signature was verified. Its date must still be checked on each use. */
 interface Verified {
@@ -63,7 +68,7 @@ export class Authentication {
   /** The cache, by authorization header. When the newer generation is full, the older one is dropped. */
   #verified = new Map<string, Verified>();
   #verifiedBefore = new Map<string, Verified>();
-  /** The hashes of the last verified headers, each in the slot that its low bits name. */
+  /** The hashes of the last verified signatures, each in the slot that its low bits name. */
   readonly #sightings = new Int32Array(SIGHTINGS);
   #keysInUse: AccountKeys | undefined;
   #signingKeys: readonly SigningKey[] = [];
@@ -109,7 +114,7 @@ export class Authentication {
     const date = headers['x-ms-date'] ?? headers.date;
     if (typeof date !== 'string') {
       // Other kinds of token carry no date. This throws the more specific error for them first.
-      signatureOf(authorization);
+      signatureStart(authorization);
       throw undated();
     }
     this.#refreshKeys();
@@ -126,12 +131,15 @@ export class Authentication {
     return signer;
   }
 
+  #hasComeBefore(signature: string): boolean {
+    const hash = hashText(signature.slice(0, SIGHTED_LENGTH)) | 0;
+    const slot = hash & (SIGHTINGS - 1);
+    const before = this.#sightings[slot];
+    this.#sightings[slot] = hash;
+    return before === hash;
+  }
+
   #remember(authorization: string, { request, date, isStandard }: SignedRequest, signer: SigningKey): void {
-    const hash = hashText(authorization) | 0;
-    if (this.#sightings[hash & (SIGHTINGS - 1)] !== hash) {
-      this.#sightings[hash & (SIGHTINGS - 1)] = hash;
-      return;
-    }
     if (this.#verified.size >= REMEMBERED_MAX) {
       this.#verifiedBefore = this.#verified;
       this.#verified = new Map();
@@ -153,16 +161,17 @@ export class Authentication {
   }
 
   #verify(signed: SignedRequest, authorization: string): SigningKey {
-    const signature = signatureOf(authorization);
+    const start = signatureStart(authorization);
     const payloads = payloadsOf(signed);
     for (const payload of payloads) {
       for (const signer of this.#signingKeys) {
         const expected = createHmac('sha256', signer.secret).update(payload).digest('base64');
-        if (!isSameText(signature, expected)) continue;
-        this.#remember(authorization, signed, signer);
+        if (!endsWithText(authorization, start, expected)) continue;
+        if (this.#hasComeBefore(expected)) this.#remember(authorization, signed, signer);
         return signer;
       }
     }
+    if (/%(?![\da-f]{2})/i.test(authorization)) throw malformed(authorization);
     throw new DatabaseError(
       'Unauthorized',
       "The input authorization token can't serve the request. " +
@@ -217,32 +226,30 @@ function signingKey(key: string | undefined, grant: Grant): SigningKey[] {
 }
 
 /**
- * A constant-time comparison. It compares strings, because getting a digest as a Buffer costs more than the
- * whole computation of one as a string.
+ * Whether `text`, percent-encoded or not, spells `expected` from `start` on. The time does not depend on
+ * `expected`. It compares strings, because getting a digest as a Buffer costs more than the whole computation
+ * of one as a string.
  */
-function isSameText(a: string, b: string): boolean {
-  if (a.length !== b.length) return false;
+function endsWithText(text: string, start: number, expected: string): boolean {
   let difference = 0;
-  for (let i = 0; i < a.length; i++) difference |= a.charCodeAt(i) ^ b.charCodeAt(i);
-  return difference === 0;
+  let at = start;
+  for (let place = 0; place < expected.length; place++) {
+    let code = text.charCodeAt(at++);
+    if (code === PERCENT) {
+      code = Number(`0x${text.slice(at, at + 2)}`);
+      at += 2;
+    }
+    difference |= code ^ expected.charCodeAt(place);
+  }
+  return difference === 0 && at === text.length;
 }
 
-/** The signature in base64, from an authorization header that is percent-encoded or not. */
-function signatureOf(authorization: string): string {
-  let text = authorization;
-  if (text.includes('%')) {
-    try {
-      text = decodeURIComponent(text);
-    } catch {
-      throw malformed(authorization);
-    }
-  }
-  const match = /^type=([^&]*)&ver=([^&]*)&sig=(.*)$/is.exec(text);
-  if (match === null) throw malformed(authorization);
-  const type = match[1]?.toLowerCase();
-  if (type === 'aad' || type === 'sas') throw unsupported(type);
-  if (type !== 'master' || match[2] !== '1.0') throw malformed(authorization);
-  return match[3] ?? '';
+/** Where the signature begins in an authorization header that is percent-encoded or not. */
+function signatureStart(authorization: string): number {
+  MASTER_PREFIX.lastIndex = 0;
+  if (MASTER_PREFIX.test(authorization)) return MASTER_PREFIX.lastIndex;
+  const type = /^type(?:=|%3d)(aad|sas)(?:&|%26)/i.exec(authorization)?.[1]?.toLowerCase();
+  throw type === 'aad' || type === 'sas' ? unsupported(type) : malformed(authorization);
 }
 
 function missing(): DatabaseError {

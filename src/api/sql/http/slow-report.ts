@@ -44,6 +44,16 @@ function numberIn({ headers }: HttpResponse, name: string): number {
   return place < 0 ? 0 : Number(headers[place + 1]);
 }
 
+/** Most responses have the charge of the one before, and parsing it is a large part of counting them. */
+let lastCharge = { text: '0', units: 0 };
+
+function chargeOf({ headers }: HttpResponse): number {
+  const place = headers.indexOf(CHARGE_HEADER);
+  const text = place < 0 ? '0' : String(headers[place + 1]);
+  if (text !== lastCharge.text) lastCharge = { text, units: Number(text) };
+  return lastCharge.units;
+}
+
 /** 400/1004 only tells the client to follow a query plan. */
 function asksForPlan(response: HttpResponse): boolean {
   return response.status === 400 && numberIn(response, 'x-ms-substatus') === 1004;
@@ -63,7 +73,7 @@ export function described(exchange: Exchange, response: HttpResponse): Described
     kind: TIMED_KINDS[name] ?? (isRead ? 'query' : 'write'),
     status: (isReplyLost ? undefined : failedStatuses?.[0]) ?? response.status,
     isOwnLimit: isOwnLimit(failure),
-    charge: numberIn(response, CHARGE_HEADER),
+    charge: chargeOf(response),
     isUntimed: TIMED_KINDS[name] === undefined,
   };
   return { ...response, ended };
