@@ -9,6 +9,10 @@ const PANES = [
   { figure: 'diskBytes', title: 'Disk', caption: 'in total' },
 ] as const;
 
+/** A chart has this many colours. */
+const LINES_MAX = 6;
+
+const peakOf = ({ values }: ResourceLine) => Math.max(...values.map((value) => value ?? 0));
 const latestOf = ({ values }: ResourceLine) => values.slice(-2).findLast((value) => value !== null) ?? [];
 const labelOf = ({ region, node }: ResourceLine) => [region ?? 'All regions', node ?? []].flat().join(', ');
 
@@ -32,10 +36,15 @@ export function Resources({ resources: { times, lines }, region, marks }: Props)
           const isCpu = figure === 'cpuPercent';
           const latest = shown(figure).flatMap(latestOf);
           const total = latest.reduce((sum, value) => sum + value, 0);
-          const drawn = shown(figure).map((line) => ({
-            label: labelOf(line),
-            values: line.values.map((value) => value && value / (isCpu ? 100 : 1e6)),
-          }));
+          const highest = shown(figure)
+            .toSorted((a, b) => peakOf(b) - peakOf(a))
+            .slice(0, LINES_MAX);
+          const drawn = shown(figure)
+            .filter((line) => highest.includes(line))
+            .map((line) => ({
+              label: labelOf(line),
+              values: line.values.map((value) => value && value / (isCpu ? 100 : 1e6)),
+            }));
           return (
             <Card key={figure} title={title}>
               <p>
@@ -44,6 +53,7 @@ export function Resources({ resources: { times, lines }, region, marks }: Props)
                 </span>{' '}
                 <span class="muted">
                   {caption}
+                  {shown(figure).length > LINES_MAX && ` · the chart has the highest ${LINES_MAX}`}
                   {figure === 'diskBytes' &&
                     free.length > 0 &&
                     ` · at least ${formatBytes(Math.min(...free))} free`}
