@@ -315,7 +315,9 @@ test('CQL writes many rows, and a large set, in steps', async () => {
   await regions.until(addIn('B', numbers(40_000)));
   await regions.run(30_000);
   await within(TEXT, Promise.all([-1, -2, -3].map(add)));
-  await mergedInSteps([() => add(-4), () => addIn('B', -5)]);
+  await mergedInSteps([() => add(-4), () => addIn('B', -5)], {});
+  // A join decodes only the elements in which the versions differ.
+  expect(total.parsed + total.printed).toBeLessThan(10_000);
   await regions.run(30_000);
   // Each region joins the two versions once, and garbage collection keeps that result.
   expect(total.merges).toBe(2);
