@@ -137,8 +137,9 @@ function describeReplication(regions: readonly TopologyLine[], lines: readonly R
     const own = lines.filter(({ region }) => region === name);
     const operations = peers.reduce((total, { lag }) => total + lag.operations, 0);
     const ms = Math.round(Math.max(0, ...peers.map(({ lag }) => lag.ms)));
-    // The monitor compares only the regions that serve.
-    const lag = status === 'online' ? `lag ${operations} operations ${ms} ms` : status;
+    const behind = `lag ${operations} operations ${ms} ms`;
+    // The monitor measures no lag of a region that is joining or leaving.
+    const lag = status === 'online' ? behind : status === 'offline' ? `offline  ${behind}` : status;
     if (own.length === 0)
       return isRunning || peers.length === 0 ? [] : `${name.padEnd(width)}  not running  ${lag}`;
     const sum = (field: 'siblings' | 'tombstones' | 'conflicts'): number =>

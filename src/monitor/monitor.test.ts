@@ -137,6 +137,18 @@ test('the lag has the age of writes from before a restart of their region', asyn
   expect(lag).toMatchObject({ operations: 7, ms: expect.toSatisfy((ms) => ms > 59_000 && ms < 66_000) });
 });
 
+test('the lag of a region that was taken offline keeps growing', async () => {
+  const { world, write, monitor } = await open();
+  await write(2);
+  await world.run(12_000);
+  world.crash('B');
+  await write(3);
+  await world.until(world.changes.takeOffline('B'));
+  await write(4);
+  await world.run(20_000);
+  expect(monitor.lags.update(monitor.state, [])).toMatchObject([{ region: 'B', peer: 'A', operations: 7 }]);
+});
+
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {
   const { world, hook, start, monitor } = await open();
   const rule = { conditions: [DOWN], windowSeconds: 10, webhooks: ['http://127.0.0.1/mocked'] };

@@ -60,21 +60,22 @@ export class ReplicationLags {
     this.#runtime = runtime;
   }
 
-  /** The lag between all serving regions, given the readings of those that answer now. */
+  /** The lag of each serving or offline region, given the readings of those that answer now. */
   update(state: AccountState, readings: readonly ProgressReading[]): PairLag[] {
     for (const reading of readings) this.#readings.set(reading.region, reading);
-    const regions = servingRegions(state);
-    // A region that returns from being offline starts from another's copy, so its last reading is void.
+    const writers = servingRegions(state);
+    const regions = [...writers, ...state.regions.filter(({ phase }) => phase === 'offline')];
+    // A region that joins starts from another's copy, so its last reading is void.
     for (const name of this.#readings.keys())
       if (!regions.some((one) => one.name === name)) this.#readings.delete(name);
     const backlogs = new Map(
-      regions.map(({ name }) => [name, this.#readings.get(name)?.progress?.filter((one) => one.unconfirmed)]),
+      writers.map(({ name }) => [name, this.#readings.get(name)?.progress?.filter((one) => one.unconfirmed)]),
     );
     const isAnyBehind = backlogs.values().some((ranges) => (ranges?.length ?? 0) > 0);
     return regions.flatMap(({ name: region }) => {
       const reading = this.#readings.get(region);
       const held = new Map(isAnyBehind ? reading?.progress?.map((one) => [rangeKey(one), one]) : []);
-      return regions.flatMap(({ name: peer, origin }): PairLag | [] => {
+      return writers.flatMap(({ name: peer, origin }): PairLag | [] => {
         if (peer === region) return [];
         const backlog = backlogs.get(peer);
         if (backlog !== undefined) return { region, peer, ...this.#behind(state, origin, backlog, held) };

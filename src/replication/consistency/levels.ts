@@ -172,7 +172,8 @@ export class Levels {
 
   /** See ReplicationLag. */
   unconfirmed(partition: PartitionNumber): UnconfirmedRun[] {
-    return this.#replicationLag.unconfirmed(partition, this.#demand.members);
+    const { members, offline } = this.#demand;
+    return this.#replicationLag.unconfirmed(partition, [...members, ...offline]);
   }
 
   /** Invalidates the reported positions of all origins except these, after a change of membership. */

@@ -186,7 +186,7 @@ describe('orrery status', () => {
       'West US       read/write  partitions 2  lag 12 operations 40 ms  siblings 2  tombstones 0  conflicts 0',
       'North Europe  read/write  partitions 1  lag 0 operations 0 ms  siblings 1  tombstones 0  conflicts 0',
       'East Asia     not running  lag 5 operations 7000 ms',
-      'Japan East    read/write  partitions 1  offline  siblings 1  tombstones 0  conflicts 0',
+      'Japan East    read/write  partitions 1  offline  lag 0 operations 0 ms  siblings 1  tombstones 0  conflicts 0',
       'The link from North Europe to West US is down.',
       ...sections,
     ]);
