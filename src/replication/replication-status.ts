@@ -60,6 +60,8 @@ export function peerStatus(of: {
   readonly region: string;
   readonly origin: Origin;
   readonly link: PullLink | undefined;
+  /** A repair also links to the regions that are not. */
+  readonly isNeighbour: boolean;
   readonly feeds: readonly Feed[];
   /** The most relays that can lie between the two regions if they have no direct link. */
   readonly relaysMax: number;
@@ -75,7 +77,7 @@ export function peerStatus(of: {
     region,
     origin,
     isConnected: link?.isLive ?? false,
-    isRelayed: link === undefined,
+    isRelayed: link === undefined || !of.isNeighbour,
     isPulling: feeds.length > 0,
     lastHeardMs: link?.heardAtMs === undefined && feeds.length === 0 ? undefined : nowMs - heardAtMs,
     lastError: link?.lastError,

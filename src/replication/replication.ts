@@ -274,6 +274,7 @@ export class Replication {
       region,
       origin,
       link,
+      isNeighbour: this.#options.neighbours?.().has(region) ?? true,
       feeds,
       relaysMax: this.#sources.members.length - 1,
       table: this.#options.table,

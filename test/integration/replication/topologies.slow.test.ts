@@ -67,6 +67,24 @@ test('a spare link reconnects a broken chain, however far from the break it is',
   for (const name of REGIONS) await expectEverywhere(name, 'joined');
 });
 
+test('the links that a repair tries are not reported as links of the topology', async () => {
+  await open({ topology: { kind: 'chain' } });
+  await deployment.run(3_000);
+  const links = () =>
+    REGIONS.map(
+      (name) =>
+        deployment
+          .region(name)
+          .metrics()
+          .peers.filter(({ isRelayed }) => !isRelayed).length,
+    );
+  const before = links();
+  expect(before.toSorted()).toEqual([1, 1, 2, 2, 2, 2]);
+  deployment.isolate(REGIONS[0]);
+  await deployment.run(20_000);
+  expect(links()).toEqual(before);
+});
+
 test('the topology can be changed in mid-stream', async () => {
   await open({ topology: { kind: 'mesh' } });
   let writes = 0;
