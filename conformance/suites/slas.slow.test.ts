@@ -64,6 +64,23 @@ describe.each(processLayouts('--isolation none', '--isolation process', '--worke
     await mongo.closeAll();
   });
 
+  test('a query that exceeds its own maxTimeMS does not lower availability', async () => {
+    const collection = mongo(server.apis.mongo).db('m').collection('one');
+    const sum = {
+      $reduce: {
+        input: { $range: [0, { $add: ['$n', 2e6] }] },
+        initialValue: 0,
+        in: { $add: ['$$value', 1] },
+      },
+    };
+    const before = await figuresOf(0);
+    await expect(collection.aggregate([{ $set: { sum } }], { maxTimeMS: 5 }).toArray()).rejects.toMatchObject(
+      { code: 50 },
+    );
+    expect(await figuresOf(0)).toMatchObject({ requests: before.requests + 1, readAvailability: 100 });
+    await mongo.closeAll();
+  });
+
   test('the connections that drivers lose to an outage lower availability', async () => {
     await act('kill', 'B');
     const { apis } = server.region(1);

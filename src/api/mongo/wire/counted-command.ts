@@ -32,7 +32,9 @@ export function counted(request: Request, run: () => Promise<Reply>, isLost: () 
     // Another node's reply stays encoded, but the statistics that come with it have its error.
     const last = client.lastRequest === before ? undefined : client.lastRequest;
     const error = reply instanceof Map ? firstErrorOf(reply) : last?.error;
-    const { status, isOwnLimit } = isLost() ? LOST : endingOf(error);
+    const { status, isOwnLimit } = isLost()
+      ? LOST
+      : endingOf(error, isQuery(operation) && command.has('maxTimeMS'));
     const kind = last?.isByKey ? 'read' : isQuery(operation) ? 'query' : 'write';
     const [database, container] = [textOf(command.get('$db')), collectionIn(command, operation)];
     const [charge, isUntimed] = [last?.charge ?? 0, last?.isAwaiting];
@@ -43,9 +45,11 @@ export function counted(request: Request, run: () => Promise<Reply>, isLost: () 
 
 const LOST: Ending = { status: 503 };
 
-function endingOf(error: ReturnType<typeof firstErrorOf>): Ending {
+/** `isLimitedQuery`: the client has given a query its own time, which the query may need more than. */
+function endingOf(error: ReturnType<typeof firstErrorOf>, isLimitedQuery: boolean): Ending {
   if (error === undefined) return { status: 200 };
-  return { status: STATUSES.get(error.code) ?? 400, isOwnLimit: isOwnLimit(error.message) };
+  const hasUsedItsTime = isLimitedQuery && error.code === CODES.MaxTimeMSExpired;
+  return { status: STATUSES.get(error.code) ?? 400, isOwnLimit: hasUsedItsTime || isOwnLimit(error.message) };
 }
 
 function collectionIn(command: Doc, name: string): string {
