@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { SlowLog } from '../../../src/monitor/index.ts';
 import { openApiDeployment } from '../../kit/api-deployment.ts';
-import { CREATE_KEYSPACE, cqlRows } from '../../kit/cql-client.ts';
+import { CREATE_KEYSPACE, cqlRows, queryFrame, signIn } from '../../kit/cql-client.ts';
 import { createGraph, gremlinClient } from '../../kit/gremlin-client.ts';
 import { connectMongo } from '../../kit/mongo-client.ts';
 import { PATH } from '../../kit/region-deployment.ts';
@@ -14,8 +14,9 @@ const QUEUED_MS = 40;
 const range = (length) => Array.from({ length }, (_, n) => n);
 
 async function open(api, settings = {}) {
-  const slowLog = new SlowLog({ nowMs: () => 0, busyMs: () => QUEUED_MS }, undefined);
-  const options = { regions: ['A'], settings: { rateLimit: true, ...settings }, context: { slowLog } };
+  const slowLog = new SlowLog({ nowMs: () => 0, monotonicMs: () => 0, busyMs: () => QUEUED_MS }, undefined);
+  const context = { slowLog, httpCounter: slowLog.requests };
+  const options = { regions: ['A'], settings: { rateLimit: true, ...settings }, context };
   const { regions, endpoint } = await openApiDeployment(api, options);
   onTestFinished(async () => {
     await regions.close();
@@ -23,7 +24,7 @@ async function open(api, settings = {}) {
   });
   /** The number of requests of each kind since the last call. Each must include its wait in the socket. */
   const timed = () =>
-    Object.entries(slowLog.latencies.take()).flatMap(([kind, { counts, sum }]) => {
+    Object.entries(slowLog.requests.take().latencies).flatMap(([kind, { counts, sum }]) => {
       expect(sum).toBeGreaterThanOrEqual(counts[0] * QUEUED_MS);
       return counts[0] === 0 ? [] : `${counts[0]} ${kind}`;
     });
@@ -123,7 +124,8 @@ test('Gremlin: waits do not use up the timeout, and a traversal pays for its ste
   expect(
     await charge('g.inject(1).repeat(union(identity(), identity())).times(13).path().count()'),
   ).toBeGreaterThan(0);
-  expect(timed()).toEqual(['2 query']);
+  await submit('g.inject(1)');
+  expect(timed()).toEqual(['1 query']);
 });
 
 test('Cassandra: a read of many partitions that costs more than the budget ends', async () => {
@@ -133,8 +135,12 @@ test('Cassandra: a read of many partitions that costs more than the budget ends'
   await rows(
     'CREATE TABLE t (k int, c int, v text, PRIMARY KEY (k, c)) WITH cosmosdb_provisioned_throughput = 400',
   );
-  await rows('INSERT INTO t (k, c) VALUES (999, 0)');
-  await rows('SELECT * FROM t WHERE k = 999 AND c = 0');
+  const connection = await regions.until(signIn(endpoint));
+  for (const text of [
+    'INSERT INTO ks.t (k, c) VALUES (999, 0)',
+    'SELECT * FROM ks.t WHERE k = 999 AND c = 0',
+  ])
+    await regions.until(connection.request(queryFrame(text)));
   expect(timed()).toEqual(['1 read', '1 write']);
   await rest();
   expect(await rows(`SELECT c FROM t WHERE k IN (${range(500)},999)`)).toEqual([[0]]);
