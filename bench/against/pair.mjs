@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
 import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 

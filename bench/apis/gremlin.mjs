@@ -2,9 +2,9 @@
 
 import assert from 'node:assert';
 import { authenticatorFor, createGraph, gremlin } from '../../conformance/harness/gremlin.mjs';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { startGremlinServer } from '../../conformance/harness/tinkerpop.mjs';
 import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 

@@ -5,9 +5,9 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import { GridFSBucket } from '../../conformance/harness/mongo-servers.mjs';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison } from '../lib/comparison.mjs';
 import { startMongoTargets } from '../lib/mongo-targets.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { ROUNDS } from '../lib/statistics.mjs';
 
 /** The warm-up and each round download a file that nobody has read yet. */

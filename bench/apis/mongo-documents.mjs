@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
 import { BSON } from '../../conformance/harness/mongo-servers.mjs';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison } from '../lib/comparison.mjs';
 import { startMongoTargets } from '../lib/mongo-targets.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { seededRandom } from '../lib/requests.mjs';
 
 const LABELS = ['car', 'person', 'bicycle', 'dog', 'traffic light'];

@@ -1,6 +1,6 @@
 // Attempts and server CPU per commit of contended MongoDB transactions, beside `mongod` from PATH.
 import { MongoClient, startReplicaSet } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuSeconds, processTree } from '../lib/process-figures.mjs';
+import { cpuSeconds, processTree } from '../../conformance/harness/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 

@@ -1,9 +1,9 @@
 // The MongoDB API beside mongod, and three regions beside a replica set of three. All are durable.
 import assert from 'node:assert/strict';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, WARM_CALLS } from '../lib/comparison.mjs';
 import { startMongoTargets } from '../lib/mongo-targets.mjs';
 import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 
 const BATCH = 1_000;

@@ -5,9 +5,9 @@ import { execFile } from 'node:child_process';
 import { createRequire } from 'node:module';
 import { promisify } from 'node:util';
 import { startCassandra } from '../../conformance/harness/cassandra-server.mjs';
+import { tickMeter } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf } from '../lib/comparison.mjs';
 import { startMongoTargets } from '../lib/mongo-targets.mjs';
-import { tickMeter } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { startBuilds } from '../lib/servers.mjs';
 

@@ -2,9 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
+import { cpuMeter, cpuSeconds, settled } from '../../conformance/harness/process-figures.mjs';
 import { makeDataFolder } from '../../conformance/harness/program.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { cpuMeter, cpuSeconds, settled } from '../lib/process-figures.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';

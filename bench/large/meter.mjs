@@ -1,6 +1,6 @@
 // What the processes of bench/large.mjs use during one phase.
 import { readFileSync } from 'node:fs';
-import { cpuSeconds, ownCpuSeconds, processTree } from '../lib/process-figures.mjs';
+import { cpuSeconds, ownCpuSeconds, processTree } from '../../conformance/harness/process-figures.mjs';
 
 const SAMPLE_MS = 500;
 

@@ -1,7 +1,7 @@
 // Server CPU per operation of an API, beside a peer in the same run.
 import assert from 'node:assert/strict';
+import { memory, processTree, proportionalMemoryMb } from '../../conformance/harness/process-figures.mjs';
 import { folderOnPath } from '../../conformance/harness/requirements.mjs';
-import { memory, processTree, proportionalMemoryMb } from './process-figures.mjs';
 import { KINDS, printComparison } from './ratios.mjs';
 import { number } from './report.mjs';
 import { measureInRounds } from './rounds.mjs';

@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { tableClient } from '../../conformance/harness/table-servers.mjs';
-import { cpuMeter } from './process-figures.mjs';
 import { number, printTable } from './report.mjs';
 import { disposeAll, startBuilds } from './servers.mjs';
 import { call, makeContainer, makeDatabase } from './wire.mjs';

@@ -1,8 +1,8 @@
 // The client process: takes one job over IPC, drives 32 connections, answers with figures.
 import { performance } from 'node:perf_hooks';
+import { cpuSeconds, processTree, stolenSeconds } from '../../conformance/harness/process-figures.mjs';
 import { Connection } from './connection.mjs';
 import { runOpenLoop } from './open-loop.mjs';
-import { cpuSeconds, processTree, stolenSeconds } from './process-figures.mjs';
 import { requestSources } from './requests.mjs';
 import { median, percentile } from './statistics.mjs';
 

@@ -1,5 +1,5 @@
 // Runs one operation against several servers, and counts their CPU and calls in each round.
-import { cpuMeter, settled } from './process-figures.mjs';
+import { cpuMeter, settled } from '../../conformance/harness/process-figures.mjs';
 import { ROUNDS } from './statistics.mjs';
 
 /** The calls of a warm-up stop after so many turns' time. A slow call has loops, which V8 compiles sooner. */

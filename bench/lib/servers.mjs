@@ -3,9 +3,9 @@ import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { basename, join, resolve as resolvePath } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { memory } from '../../conformance/harness/process-figures.mjs';
 import { makeDataFolder, startProcess, startServer } from '../../conformance/harness/program.mjs';
 import { freePort } from '../../test/kit/ports.mjs';
-import { memory } from './process-figures.mjs';
 import { call } from './wire.mjs';
 
 export const CHECKOUT = fileURLToPath(new URL('../../', import.meta.url));

@@ -1,10 +1,10 @@
 // Small queries beside writes, and a queue that is consumed: NoSQL beside PostgreSQL, and MongoDB beside mongod.
 import assert from 'node:assert/strict';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { startMongoTargets } from '../lib/mongo-targets.mjs';
 import { orderOf, scatteredIn } from '../lib/orders.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';

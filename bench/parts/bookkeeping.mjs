@@ -1,8 +1,9 @@
 // What several write regions cost a write in its own region: vectors, contexts and tokens that name them all, and
 // with the links up what it takes to send the write on and to hear that it has arrived.
+
+import { processTree } from '../../conformance/harness/process-figures.mjs';
 import { runInTurns } from '../lib/in-turns.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { processTree } from '../lib/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { median } from '../lib/statistics.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';

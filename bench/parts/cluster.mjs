@@ -1,11 +1,11 @@
 // Majority commit beside plain batched inserts into the same PostgreSQL cluster, and the CPU of a node.
 import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
+import { cpuSeconds, processTree } from '../../conformance/harness/process-figures.mjs';
 import { LogCandidate, loadLogEngine } from '../../dist/log/index.js';
 import { createNodeRuntime } from '../../dist/runtime/index.js';
 import { withClusters } from '../lib/clusters.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { cpuSeconds, processTree } from '../lib/process-figures.mjs';
 import { variedText } from '../lib/requests.mjs';
 import { median } from '../lib/statistics.mjs';
 

@@ -1,7 +1,7 @@
 // What a write with a condition costs beside a local one, and how long the loss of the decider stops it.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { variedText } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';

@@ -1,8 +1,8 @@
 // What a region takes on the disk after a load of orders, and what the repair of one container costs.
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { cpuSeconds } from '../../conformance/harness/process-figures.mjs';
 import { orderOf } from '../lib/orders.mjs';
-import { cpuSeconds } from '../lib/process-figures.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { SqlClient } from '../lib/sql-client.mjs';

@@ -1,8 +1,8 @@
 // The CPU of a start and of the first requests, which a test suite pays in each run.
 import { MongoClient, startMongod } from '../../conformance/harness/mongo-servers.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 import { orderOf } from '../lib/orders.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
 import { builds, startOrrery, startPeer } from '../lib/servers.mjs';

@@ -1,6 +1,6 @@
 // What a write costs when its container's home is another region, and whether distant writers get their turn.
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { variedText } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';

@@ -5,9 +5,9 @@ import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { startMongod } from '../../conformance/harness/mongo-servers.mjs';
+import { ownCpuSeconds, settled } from '../../conformance/harness/process-figures.mjs';
 import { makeDataFolder } from '../../conformance/harness/program.mjs';
 import { requireProgram } from '../../conformance/harness/requirements.mjs';
-import { ownCpuSeconds, settled } from '../lib/process-figures.mjs';
 import { CHECKOUT, startOrrery } from '../lib/servers.mjs';
 
 const LAUNCH = join(CHECKOUT, 'dist/cli/launch.cjs');

@@ -1,6 +1,7 @@
 // Queries that indexes answer, or begin to answer, over many items: what they cost should not grow with the items.
+
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MongoClient } from '../../conformance/harness/mongo-servers.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';
 import { manage } from './merging.mjs';

@@ -1,5 +1,5 @@
 // The CPU of patches in two write regions: without a conflict, and of healing a cut.
-import { cpuMeter, settled } from '../lib/process-figures.mjs';
+import { cpuMeter, settled } from '../../conformance/harness/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { variedText } from '../lib/requests.mjs';
 import { builds, startOrrery } from '../lib/servers.mjs';

@@ -1,9 +1,9 @@
 // An application's queries of the NoSQL API beside PostgreSQL, which has an index for each indexed condition.
 import assert from 'node:assert/strict';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { orderOf, scatteredIn, TENANTS } from '../lib/orders.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, keyOf } from '../lib/requests.mjs';
 import { disposeAll, startBuilds } from '../lib/servers.mjs';

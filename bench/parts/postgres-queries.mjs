@@ -1,9 +1,9 @@
 // Orrery's NoSQL API beside PostgreSQL, which holds the same items as jsonb.
 import assert from 'node:assert/strict';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf, WARM_CALLS } from '../lib/comparison.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { idOf, variedText } from '../lib/requests.mjs';
 import { disposeAll, startBare, startBuilds } from '../lib/servers.mjs';

@@ -1,7 +1,7 @@
 // What queries of every kind cost over many items, what they read for it, and what the peer needs for the same.
 
+import { cpuSeconds, processTree, resetPeak } from '../../conformance/harness/process-figures.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { cpuSeconds, processTree, resetPeak } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { QUERY_HEADERS } from '../lib/requests.mjs';
 import { startOrrery, startPeer } from '../lib/servers.mjs';

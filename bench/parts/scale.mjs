@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { cpuMeter, memory, resetPeak, settled } from '../lib/process-figures.mjs';
+import { cpuMeter, memory, resetPeak, settled } from '../../conformance/harness/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { idOf, keyHeader, keyOf, PROSE } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';

@@ -11,8 +11,8 @@ import {
 import { connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { cpuSeconds } from '../../conformance/harness/process-figures.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { cpuSeconds } from '../lib/process-figures.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { makeContainer, makeDatabase } from '../lib/wire.mjs';
 

@@ -1,9 +1,10 @@
 // The highest rate of point reads and upserts, half each, at which the P99 of both stays under 10 ms.
+
+import { cpuMeter } from '../../conformance/harness/process-figures.mjs';
 import { folderOnPath } from '../../conformance/harness/requirements.mjs';
 import { startMembers } from '../lib/mongo-targets.mjs';
 import { runOpenLoop } from '../lib/open-loop.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { cpuMeter } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { seededRandom } from '../lib/requests.mjs';
 import { builds, startOrrery } from '../lib/servers.mjs';

@@ -1,6 +1,6 @@
 // How long queries hold up everybody else: the longest turn of the server's event loop while one runs.
 import { execFileSync } from 'node:child_process';
-import { settled } from '../lib/process-figures.mjs';
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { DIMENSIONS, vectorOf } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { call, callWhole, makeContainer, makeDatabase } from '../lib/wire.mjs';

@@ -1,9 +1,10 @@
 // The ten nearest of many vectors: by the graph that is built of them, by a bare loop over all, and by PostgreSQL.
+
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { Comparison, targetsOf } from '../lib/comparison.mjs';
 import { runLoad } from '../lib/load.mjs';
 import { nearestOfAll, vectorTable } from '../lib/nearest.mjs';
 import { Postgres } from '../lib/postgres.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number } from '../lib/report.mjs';
 import { DIMENSIONS, idOf, vectorOf } from '../lib/requests.mjs';
 import { disposeAll, startBareVectors, startBuilds, startOrrery } from '../lib/servers.mjs';

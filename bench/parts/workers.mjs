@@ -2,9 +2,9 @@
 // second of two workers. Each is measured in turns with its baseline. The rows `increments` compare each API's
 // write to the first process's shard with one to the other's.
 import { setTimeout as sleep } from 'node:timers/promises';
+import { cpuSeconds, processTree, settled } from '../../conformance/harness/process-figures.mjs';
 import { measureIncrements } from '../lib/increments.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { cpuSeconds, processTree, settled } from '../lib/process-figures.mjs';
 import { QUERY_HEADERS } from '../lib/requests.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { median } from '../lib/statistics.mjs';

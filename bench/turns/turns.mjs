@@ -1,6 +1,7 @@
 // The longest turns of the event loop by cause, under a mixed load.
+
+import { settled } from '../../conformance/harness/process-figures.mjs';
 import { runLoad } from '../lib/load.mjs';
-import { settled } from '../lib/process-figures.mjs';
 import { number, printTable } from '../lib/report.mjs';
 import { startOrrery } from '../lib/servers.mjs';
 import { LONG_MS } from './causes.mjs';

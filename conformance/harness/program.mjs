@@ -10,6 +10,8 @@ import { fileURLToPath } from 'node:url';
 
 /** The program under test, as its users start it. */
 const MAIN = fileURLToPath(new URL('../../dist/cli/main.js', import.meta.url));
+/** The same with the V8 flags of `npm start`. */
+const TUNED = fileURLToPath(new URL('../../dist/cli/launch.cjs', import.meta.url));
 /** A second is enough; a loaded machine fails nothing. */
 const START_MS_MAX = 60_000;
 /** Enough to explain a failure; a server under load may say a lot. */
@@ -117,6 +119,19 @@ export function startServer({
   const started = startProcess([...launcher, process.execPath, ...entry, ...argv], { ...options, input });
   const isReady = (line) => line.startsWith('{') && JSON.parse(line).event === 'ready';
   return { ...started, ready: readyLine(started, isReady, msMax).then(JSON.parse) };
+}
+
+/** One region, for a suite that measures the CPU of `pid`. */
+export async function startMeasuredServer(...flags) {
+  const data = await makeDataFolder();
+  const server = startServer({ data, flags: ['--regions', 'West US', ...flags], entry: [TUNED] });
+  server.child.stderr.pipe(process.stderr);
+  const { apis, regions } = await server.ready;
+  const stop = () => {
+    askToStop(server.child);
+    return server.exited;
+  };
+  return { apis, regions, pid: server.child.pid, stop };
 }
 
 /** Asks a process of `startServer` to stop cleanly. */

@@ -8,12 +8,12 @@ import { once } from 'node:events';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { cpuMeter } from '../../../bench/lib/process-figures.mjs';
-import { startOrrery } from '../../../bench/lib/servers.mjs';
 import { startCassandra } from '../../harness/cassandra-server.mjs';
 import { cacheFolder, runStep } from '../../harness/client-suite.mjs';
 import { buildSuite, javaCommand, mavenLibraries, NETTY_FLAGS } from '../../harness/maven.mjs';
 import { startMongod } from '../../harness/mongo-servers.mjs';
+import { cpuMeter } from '../../harness/process-figures.mjs';
+import { startMeasuredServer } from '../../harness/program.mjs';
 import { installRequirements } from '../../harness/python.mjs';
 import { quit } from '../../harness/requirements.mjs';
 
@@ -88,7 +88,7 @@ if (!names.every((name) => name in APPLICATIONS)) quit(`Applications: ${Object.k
 const commands = names.map((name) => APPLICATIONS[name].install());
 if (values.install) process.exit();
 
-const orrery = await startOrrery({ regions: 1, flags: ['--cassandra-no-auth'] });
+const orrery = await startMeasuredServer('--cassandra-no-auth');
 const peers = {};
 for (const [at, name] of names.entries()) {
   const { api } = APPLICATIONS[name];
@@ -106,5 +106,5 @@ for (const [at, name] of names.entries()) {
   }
   report(name, sides);
 }
-await Promise.all([orrery.dispose(), ...Object.values(peers).map((peer) => peer.stop())]);
+await Promise.all([orrery.stop(), ...Object.values(peers).map((peer) => peer.stop())]);
 process.exit();

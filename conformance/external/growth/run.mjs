@@ -3,8 +3,8 @@
 // faster are only listed, as CPU is noisy. Takes `--seed`, `--count` and `--api`.
 // Needs: Nothing.
 import { parseArgs } from 'node:util';
-import { cpuMeter, settled } from '../../../bench/lib/process-figures.mjs';
-import { startOrrery } from '../../../bench/lib/servers.mjs';
+import { cpuMeter, settled } from '../../harness/process-figures.mjs';
+import { startMeasuredServer } from '../../harness/program.mjs';
 import { seeded } from '../gremlin-server/random-traversals.mjs';
 import * as cassandra from './cassandra.mjs';
 import * as gremlin from './gremlin.mjs';
@@ -25,7 +25,7 @@ const { values: options } = parseArgs({
 });
 if (options.install) process.exit();
 
-const server = await startOrrery();
+const server = await startMeasuredServer();
 const usedMicroseconds = cpuMeter(server.pid);
 
 async function costsOf(targets, text) {
@@ -74,6 +74,6 @@ let failures = 0;
 try {
   for (const api of options.api) failures += await judge(api);
 } finally {
-  await server.dispose();
+  await server.stop();
 }
 process.exit(failures === 0 ? 0 : 1);

@@ -3,7 +3,6 @@
 // `--seed`, `--queries`, `--shapes` and `--warm-seconds`.
 // Needs: `mongod` 7.0.
 import { isDeepStrictEqual, parseArgs } from 'node:util';
-import { cpuMeter, settled } from '../../../bench/lib/process-figures.mjs';
 import {
   aggregate,
   countOfCommon,
@@ -14,6 +13,7 @@ import {
   shopOf,
 } from '../../../test/kit/mongo-shop.mjs';
 import { MongoClient, startMongod } from '../../harness/mongo-servers.mjs';
+import { cpuMeter, settled } from '../../harness/process-figures.mjs';
 import { makeDataFolder, startServer } from '../../harness/program.mjs';
 import { setSeed } from '../mongod/random-commands.mjs';
 import { randomWork } from './random-work.mjs';
