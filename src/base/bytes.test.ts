@@ -1,6 +1,6 @@
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { compareBytes, prefixEnd } from './bytes.ts';
+import { compareBytes, prefixEnd, shortAsciiIn } from './bytes.ts';
 import { isJsonObject } from './json.ts';
 
 test('prefixEnd separates the keys that start with a prefix from all later ones', async () => {
@@ -19,4 +19,14 @@ test('prefixEnd separates the keys that start with a prefix from all later ones'
 test('only an object is a JSON object', () => {
   expect([{}, { a: 1 }].every(isJsonObject)).toBe(true);
   expect([null, [], 'a', 1, true, undefined].some(isJsonObject)).toBe(false);
+});
+
+test('shortAsciiIn gives each text of many that share slots, and declines long and other texts', () => {
+  const read = (text) => {
+    const bytes = Buffer.from(`(${text})`);
+    return shortAsciiIn(bytes, 1, bytes.length - 1);
+  };
+  const texts = ['', ...Array.from({ length: 5_000 }, (_, n) => n.toString(36))];
+  expect([...texts, ...texts].map(read)).toEqual([...texts, ...texts]);
+  expect(['é', 'a'.repeat(21)].map(read)).toEqual([undefined, undefined]);
 });

@@ -1,3 +1,5 @@
+import { NAME_HASH_SEED, nextNameHash } from './name-stack.ts';
+
 /**
  * Up to this many bytes, a JavaScript loop is much faster than a native call. That is enough to tell most
  * keys apart and to copy most values.
@@ -78,4 +80,31 @@ export function latin1Bytes(text: string, from = 0): Buffer {
 /** The same memory as a Buffer, without a copy. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+}
+
+const RECENT_LENGTH_MAX = 20;
+/** Short texts by a hash of their bytes. Each replaces the earlier one in its slot. */
+const recentTexts = new Array<string>(1_024).fill('');
+
+/**
+ * The text of a few ASCII bytes; undefined for more or other bytes. Documents repeat their names and many
+ * values. A string that is used again needs no native call, and a map does not hash it again.
+ */
+export function shortAsciiIn(bytes: Buffer, from: number, to: number): string | undefined {
+  const length = to - from;
+  if (length > RECENT_LENGTH_MAX) return undefined;
+  let hash = NAME_HASH_SEED;
+  for (let at = from; at < to; at++) {
+    const byte = bytes[at] as number;
+    if (byte > 0x7f) return undefined;
+    hash = nextNameHash(hash, byte);
+  }
+  const slot = (hash ^ (hash >>> 16)) & (recentTexts.length - 1);
+  const recent = recentTexts[slot] as string;
+  let isSame = recent.length === length;
+  for (let at = 0; isSame && at < length; at++) isSame = recent.charCodeAt(at) === bytes[from + at];
+  if (isSame) return recent;
+  const text = bytes.toString('latin1', from, to);
+  recentTexts[slot] = text;
+  return text;
 }

@@ -27,6 +27,7 @@ export {
   copyBytes,
   latin1Bytes,
   prefixEnd,
+  shortAsciiIn,
   unsharedBytes,
   writeShortAscii,
 } from './bytes.ts';

@@ -2,6 +2,7 @@
  * Navigates the bytes of JSON text, for callers that need too little of it to pay for `JSON.parse`. Nothing
  * is validated: the text must be JSON in UTF-8. Positions are byte offsets, and ends are exclusive.
  */
+import { shortAsciiIn } from './bytes.ts';
 import { NumberReader } from './fields/number-reader.ts';
 import type { Json } from './json.ts';
 
@@ -188,7 +189,7 @@ export function spells(text: Buffer, at: number, bytes: Uint8Array): boolean {
 /** The value between `from` and `to`, as `JSON.parse` returns it. */
 export function valueIn(text: Buffer, from: number, to: number): Json {
   if (text[from] === QUOTE) {
-    const value = text.toString('utf8', from + 1, to - 1);
+    const value = shortAsciiIn(text, from + 1, to - 1) ?? text.toString('utf8', from + 1, to - 1);
     if (!value.includes('\\')) return value;
   }
   const literal = LITERALS.get(text[from] as number);

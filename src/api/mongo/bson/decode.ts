@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { asBuffer, LARGE_TEXT_BYTES, type Steps, spells } from '../../../base/index.ts';
+import { asBuffer, LARGE_TEXT_BYTES, type Steps, shortAsciiIn, spells } from '../../../base/index.ts';
 import { textWithStrays } from '../../../index/index.ts';
 import { Decimal128 } from './decimal128.ts';
 import { fail } from './mongo-error.ts';
@@ -26,8 +26,6 @@ import {
 
 /** The deepest nesting allowed in a message. */
 export const DEPTH_MAX = 200;
-/** Up to this length, a loop builds ASCII text faster than a native call. */
-const SHORT_TEXT = 12;
 const DOLLAR = 0x24;
 /** Decoding this many bytes of a batch takes about a tenth of a millisecond. */
 export const STEP_BYTES = 4 << 10;
@@ -163,7 +161,7 @@ class Decoder {
         yield;
       }
       const type = this.#bytes[this.#at++] as number;
-      const name = this.#cstring();
+      const name = this.#nameIn(into);
       const isArray = type === TYPE_CODES.array;
       const isOutside = !this.#keepsRepeats;
       if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
@@ -200,7 +198,7 @@ class Decoder {
 
   #field(into: Doc | Value[], depth: number): void {
     const type = this.#bytes[this.#at++] as number;
-    const name = this.#cstring();
+    const name = this.#nameIn(into);
     const isOutside = !this.#keepsRepeats;
     if (isOutside && depth <= 2) this.#keepsRepeats = this.#holdsDocuments(type, name);
     this.#add(into, name, this.value(type, depth + 1), isOutside);
@@ -308,10 +306,22 @@ class Decoder {
     return new ObjectId(this.#bytes.toString('hex', this.#take(12), this.#at));
   }
 
+  /** The names of an array's elements mean nothing. */
+  #nameIn(into: Doc | Value[]): string {
+    if (!Array.isArray(into)) return this.#cstring();
+    this.#skipCstring();
+    return '';
+  }
+
   #cstring(): string {
+    return this.#text(this.#skipCstring(), this.#at - 1, false);
+  }
+
+  /** Returns where the text begins. */
+  #skipCstring(): number {
     let end = this.#at;
     while (this.#bytes[end]) end++;
-    return this.#text(this.#take(end + 1 - this.#at), end, false);
+    return this.#take(end + 1 - this.#at);
   }
 
   #string(): string {
@@ -323,12 +333,8 @@ class Decoder {
 
   #text(start: number, end: number, mayStray: boolean): string {
     const bytes = this.#bytes;
-    if (end - start <= SHORT_TEXT) {
-      let ascii = '';
-      let at = start;
-      while (at < end && (bytes[at] as number) < 128) ascii += String.fromCharCode(bytes[at++] as number);
-      if (at === end) return ascii;
-    }
+    const short = shortAsciiIn(bytes, start, end);
+    if (short !== undefined) return short;
     const text = bytes.toString(undefined, start, end);
     if (!text.includes('\ufffd') || isUtf8(bytes.subarray(start, end))) return text;
     return mayStray ? textWithStrays(bytes.subarray(start, end)) : invalid('a name or pattern is not UTF-8');
