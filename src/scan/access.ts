@@ -34,6 +34,8 @@ export interface ScanAccess {
   /** Whether an item can have several postings at the path. */
   readonly isBelowArray: boolean;
   readonly isExact: boolean;
+  /** For a scan of a composite index: the scans of its leading paths, which it replaces. */
+  readonly replaced?: readonly ScanAccess[];
 }
 
 /** Any of many values of one path. */

@@ -255,8 +255,10 @@ function planNode(access: Access, facts: PlanFacts): PlanNode {
       return { operator: 'all items', ...common };
     case 'nothing':
       return { operator: 'nothing', ...common };
-    case 'scan':
-      return indexNode(access, rangeText(access.range, access.isPoint), facts);
+    case 'scan': {
+      const ranges = (access.replaced ?? [access]).map(({ range, isPoint }) => rangeText(range, isPoint));
+      return indexNode(access, ranges.join(', '), facts);
+    }
     case 'filter':
       if (access.spellings !== undefined) return indexNode(access, 'the spellings of a text', facts);
       return indexNode(access, `${rangeText(access.range, false)}, each looked at`, facts);

@@ -62,6 +62,13 @@ test('a composite index with few rows among many entries is abandoned', async ()
   ]);
 });
 
+test('a scan of a composite index shows the values of each path', async () => {
+  const order = [{ path: '/id' }, { path: '/n', order: 'descending' }];
+  const source = new ArraySource(ITEMS, { ...DEFAULT_POLICY, compositeIndexes: [order] });
+  const { explanation } = await traced(source, 'SELECT * FROM c WHERE c.id = "7" AND c.n >= 5 AND c.n < 9');
+  expect(explanation.plan).toMatchObject({ path: '/id ASC, /n DESC', values: '"7", 5 … 9' });
+});
+
 test('an index that would help is named as it would be used', async () => {
   const query = 'SELECT VALUE c.id FROM c WHERE c.kids[0].g = 1';
   const { explanation } = await traced(new ArraySource(ITEMS.slice(0, 5), NO_POLICY), query);

@@ -90,6 +90,7 @@ export function withComposites(access: Access, { composites }: Pick<IndexCoverag
     isPoint: part.isPoint,
     isBelowArray: false,
     isExact: true,
+    replaced: part.terms,
   };
   const rest = access.terms.filter((term) => !part.terms.includes(term as ScanAccess));
   const found = intersection([together, ...rest]);
