@@ -172,6 +172,18 @@ test.each([
   expect(notes).toContain(`the delimiter is taken to be ${name}`);
 });
 
+test('decimal commas in every row are no second delimiter', () => {
+  const { items, notes } = readNoted('csv', 'item;price\nbolt;1,5\nnut;2,5\nnail;0,5\n');
+  expect(items[0]).toEqual({ item: 'bolt', price: 1.5 });
+  expect(notes).not.toContain('delimiter');
+});
+
+test("a column of Booleans reads the words of a spreadsheet's language", () => {
+  const csv = 'id;paid\n1;WAHR\n2;FALSCH\n3;vrai\n4;ЛОЖЬ\n5;no\n6;1\n7;perhaps\n';
+  const rows = read('csv', csv, { types: parseColumnTypes('paid=boolean') });
+  expect(rows.map((row) => row.paid ?? row)).toEqual([true, false, true, false, false, true, 8]);
+});
+
 test('only a saved response is unwrapped', () => {
   const people = [
     { name: 'Ann', Documents: [{ kind: 'passport' }] },

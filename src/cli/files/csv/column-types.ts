@@ -61,9 +61,17 @@ export function valueOfType(cell: Cell, column: TypedColumn): Json | undefined {
   throw new RowError(`'${text}' in column '${name}' is no ${NOUNS[type]}${advice}`);
 }
 
+/** Each pair is true and false. A spreadsheet saves a Boolean cell in its user's language. */
+const BOOLEAN_WORDS = [
+  'TRUE FALSE, YES NO, 1 0, WAHR FALSCH, VRAI FAUX, VERDADERO FALSO, VERDADEIRO FALSO, VERO FALSO',
+  'WAAR ONWAAR, SANT FALSKT, SAND FALSK, SANN USANN, TOSI EPÄTOSI, PRAWDA FAŁSZ, PRAVDA NEPRAVDA',
+  'IGAZ HAMIS, DOĞRU YANLIŞ, ИСТИНА ЛОЖЬ',
+].flatMap((line) => line.split(/,? /));
+const BOOLEANS = new Map(BOOLEAN_WORDS.map((word, at) => [word, at % 2 === 0]));
+
 const NOUNS = { number: 'number', boolean: 'boolean', json: 'JSON', date: 'date such as 2030-12-31' };
 const PARSERS: Readonly<Record<'boolean' | 'json' | 'date', (text: string) => Json | undefined>> = {
-  boolean: (text) => (/^(true|false|yes|no|[01])$/i.test(text) ? /^[ty1]/i.test(text) : undefined),
+  boolean: (text) => BOOLEANS.get(text.toUpperCase()),
   json(text) {
     try {
       return parseExact(text);

@@ -135,7 +135,8 @@ function chooseReading(readings: readonly Reading[], note: LayoutOptions['note']
   const isRivalLikelier = widest.delimiter === ',' && (rival.width >= widest.width || hasProseCommas(rival));
   const [chosen, other] = isRivalLikelier ? [rival, widest] : [widest, rival];
   const nameOf = ({ delimiter }: Reading) => (delimiter === '\t' ? 'tab' : `'${delimiter}'`);
-  if (fits(other))
+  // With decimal commas, a comma splits every row but the header, and would take the first row for it.
+  if (fits(other) && (other.header?.line ?? 0) <= (chosen.header?.line ?? 0))
     note(`the delimiter is taken to be ${nameOf(chosen)}, but ${nameOf(other)} fits too; see --delimiter`);
   return chosen;
 }
