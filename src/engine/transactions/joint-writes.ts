@@ -95,15 +95,13 @@ export function transactMany(
         work,
         parts.map(({ inner }) => inner),
       );
-      let end: (() => Promise<unknown>) | undefined;
-      function* endingSteps(): Steps<void> {
-        if (ending !== undefined) end = yield* ending({ joint, places, claimants });
-      }
+      const logging: Logging = {};
+      const ended = endingSteps(ending, { joint, places, claimants }, logging);
       checkWork(options, scope, work);
-      if (run.begin(work.steps(parts))) finish(endingSteps());
+      if (run.begin(work.steps(parts))) finish(ended);
       else {
         endRunning = scope.retry && attempts.noteRunning(scope.retry);
-        await run.finish(places, scope.requestedAtMs, endingSteps());
+        await run.finish(places, scope.requestedAtMs, ended);
         run.resume(() => {
           if (findEarlierInAny(scope, places, physical)) return false;
           requireOnlyAttempt(options, scope);
@@ -116,17 +114,12 @@ export function transactMany(
       if (physical.length > 1) options.prepared.demandInOrder(partitions);
       const lsns = physical.map(({ partition }) => partition.applied.lsn);
       const committing = physical[0]?.partition.history.log.atomically(
-        () => end?.() ?? joint.commit({ mayYield: parts[0]?.onApplied === undefined }),
+        () => logging.end?.() ?? joint.commit({ mayYield: parts[0]?.onApplied === undefined }),
         () => parts[0]?.onApplied !== undefined,
       );
       if (physical.some(({ partition }, at) => partition.applied.lsn !== lsns[at])) parts[0]?.onApplied?.();
       const applying = unfinishedIn(partitions)?.then(timesNow) ?? timesNow();
-      await run.afterCommit(committing, function* () {
-        for (const part of parts) {
-          yield* part.updateResults();
-          yield;
-        }
-      });
+      await run.afterCommit(committing, () => resultSteps(parts));
       const lastTimes = Array.isArray(applying) ? applying : await applying;
       if (reserver !== undefined) reservations.end(reserver);
       return resultOf(totalCharge(parts.map(({ charge }) => charge)), lastTimes, joint.time);
@@ -142,6 +135,21 @@ export function transactMany(
       run?.release();
     }
   });
+}
+
+interface Logging {
+  end?: () => Promise<unknown>;
+}
+
+function* endingSteps(ending: JointEnding | undefined, step: JointStep, into: Logging): Steps<void> {
+  if (ending !== undefined) into.end = yield* ending(step);
+}
+
+function* resultSteps(parts: readonly ModelTransaction[]): Steps<void> {
+  for (const part of parts) {
+    yield* part.updateResults();
+    yield;
+  }
 }
 
 function partOf(

@@ -261,11 +261,8 @@ function compactClustering({ clustering }: Table, values: readonly Json[] = []):
   return clustering.map((_, index) => values[index] ?? null);
 }
 
-function rowMutation(
-  { kind, table, request, writes, timestamp, expiry, condition }: Bound,
-  partition: Json[],
-  clustering: Json[] | undefined,
-): Mutation {
+function rowMutation(bound: Bound, partition: Json[], clustering: Json[] | undefined): Mutation {
+  const { kind, table, request, writes, timestamp, condition } = bound;
   const { isCompact } = table.stored;
   const key = itemKeyOf(table, partition, isCompact ? compactClustering(table, clustering) : clustering);
   // INSERT writes a row marker, a cell that keeps the row alive without values. A COMPACT STORAGE table uses
@@ -276,21 +273,8 @@ function rowMutation(
     refuse(`Column ${table.columns.at(-1)?.name} is mandatory for this COMPACT STORAGE table`);
   // Evaluated now, so that a bad value refuses a whole batch before any of it is written.
   const values = writes.map(({ value }) => value(request));
-  const apply: Mutation['apply'] = function* (writer, time) {
-    yield* writer.load(key);
-    const edit = { request, writer, row: writer.edit(key), time, expiry, listWrites: [] };
-    if (hasMarker) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
-    if (kind === 'delete' && writes.length === 0) deleteCells(edit.row, time);
-    for (const [index, write] of writes.entries()) {
-      const value = values[index];
-      if (value === undefined) continue;
-      const steps = write.apply(
-        isStatic(write.column) ? { ...edit, row: writer.edit(itemKeyOf(table, partition)) } : edit,
-        value,
-      );
-      if (steps) yield* steps;
-    }
-  };
+  const row = { key, partition, hasMarker, values };
+  const apply: Mutation['apply'] = (writer, time) => rowSteps(bound, row, writer, time);
   const mayBeRefused = () =>
     values.some(
       (value, index) =>
@@ -299,6 +283,34 @@ function rowMutation(
   const writesStatics = writes.some(({ column }) => isStatic(column));
   const valueBytes = values.reduce<number>((sum, value) => sum + sizeOf(value ?? null), 0);
   return { table, key, timestamp, condition, writesStatics, valueBytes, mayBeRefused, apply };
+}
+
+interface WrittenRow {
+  readonly key: Mutation['key'];
+  readonly partition: Json[];
+  readonly hasMarker: boolean;
+  /** One for each write of the statement; undefined if it is unset. */
+  readonly values: readonly (Json | undefined)[];
+}
+
+function* rowSteps(
+  { kind, table, request, writes, expiry }: Bound,
+  { key, partition, hasMarker, values }: WrittenRow,
+  ...[writer, time]: Parameters<Mutation['apply']>
+): ReturnType<Mutation['apply']> {
+  yield* writer.load(key);
+  const edit = { request, writer, row: writer.edit(key), time, expiry, listWrites: [] };
+  if (hasMarker) putCell(edit.row, ROW_MARKER, cellOf(edit, true));
+  if (kind === 'delete' && writes.length === 0) deleteCells(edit.row, time);
+  for (const [index, write] of writes.entries()) {
+    const value = values[index];
+    if (value === undefined) continue;
+    const steps = write.apply(
+      isStatic(write.column) ? { ...edit, row: writer.edit(itemKeyOf(table, partition)) } : edit,
+      value,
+    );
+    if (steps) yield* steps;
+  }
 }
 
 function rangeDeletion(

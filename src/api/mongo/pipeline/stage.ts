@@ -10,7 +10,7 @@ import {
   needString,
   optionsOf,
 } from '../expression/index.ts';
-import { compileFilter } from '../match/index.ts';
+import { compileFilter, type Matcher } from '../match/index.ts';
 
 export type Batches = AsyncIterable<Doc[]>;
 
@@ -214,29 +214,41 @@ export class Output {
 
 /** A stage that makes any number of documents from each one. `expand` is a step of the `Evaluator`. */
 export function expanding(context: PipelineContext, expand: (root: Doc) => Iterable<Doc>): Stage {
-  return async function* (input) {
-    const output = new Output(context);
-    for await (const batch of input) {
-      for (const root of batch) {
-        const made = context.evaluator.run(expand, root);
-        for (const document of made instanceof Promise ? await made : made)
-          if (output.add(root, document)) yield* output.flush();
-      }
-      yield* output.flush();
+  return (input) => expanded(input, context, expand);
+}
+
+async function* expanded(
+  input: Batches,
+  context: PipelineContext,
+  expand: (root: Doc) => Iterable<Doc>,
+): Batches {
+  const output = new Output(context);
+  for await (const batch of input) {
+    for (const root of batch) {
+      const made = context.evaluator.run(expand, root);
+      for (const document of made instanceof Promise ? await made : made)
+        if (output.add(root, document)) yield* output.flush();
     }
-  };
+    yield* output.flush();
+  }
 }
 
 /** A stage that keeps the documents that match a filter. */
 export function matching(filter: MaybeValue, context: PipelineContext): Stage {
-  const { test, near, mayBeSlow } = compileFilter(needDoc(filter, '$match', 15959), context);
-  if (near) fail(5626500, '$geoNear, $near, and $nearSphere are not allowed in this context');
-  return async function* (input) {
-    for await (const batch of input) {
-      const kept = mayBeSlow ? await context.evaluator.filter(test, batch) : batch.filter(test);
-      if (kept.length > 0) yield kept;
-    }
-  };
+  const matcher = compileFilter(needDoc(filter, '$match', 15959), context);
+  if (matcher.near) fail(5626500, '$geoNear, $near, and $nearSphere are not allowed in this context');
+  return (input) => matched(input, context, matcher);
+}
+
+async function* matched(
+  input: Batches,
+  { evaluator }: PipelineContext,
+  { test, mayBeSlow }: Matcher,
+): Batches {
+  for await (const batch of input) {
+    const kept = mayBeSlow ? await evaluator.filter(test, batch) : batch.filter(test);
+    if (kept.length > 0) yield kept;
+  }
 }
 
 /** Reads a collection's name, or `{ db, coll }`. */

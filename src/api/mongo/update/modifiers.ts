@@ -136,15 +136,7 @@ export const MODIFIERS: Readonly<Record<string, ModifierBuilder>> = {
   },
   $addToSet: (operand, path, { collation }) => {
     const added = needArray(clausesOf(operand, '$addToSet', ['$each']).$each, '$each', 14);
-    function* union(array: Value[]): Steps<Value[]> {
-      const [seen, result] = [new Set<string>(), [...array]];
-      yield* forEachSteps(array, KEY_WORK, (element) => seen.add(keyOf(element, collation)));
-      yield* forEachSteps(added, KEY_WORK, (element) => {
-        if (seen.size < seen.add(keyOf(element, collation)).size) result.push(element);
-      });
-      return result;
-    }
-    return (old = []) => inSteps(union(arrayAt(path, old)));
+    return (old = []) => inSteps(unionSteps(arrayAt(path, old), added, collation));
   },
   $pop: (operand, path) => {
     const end = toNumber(operand);
@@ -164,3 +156,12 @@ export const MODIFIERS: Readonly<Record<string, ModifierBuilder>> = {
   $pullAll: (operand, path, { collation }) =>
     removing(path, memberOf(needArray(operand, '$pullAll', 2), collation)),
 };
+
+function* unionSteps(array: Value[], added: Value[], collation: Context['collation']): Steps<Value[]> {
+  const [seen, result] = [new Set<string>(), [...array]];
+  yield* forEachSteps(array, KEY_WORK, (element) => seen.add(keyOf(element, collation)));
+  yield* forEachSteps(added, KEY_WORK, (element) => {
+    if (seen.size < seen.add(keyOf(element, collation)).size) result.push(element);
+  });
+  return result;
+}

@@ -238,6 +238,10 @@ function decisionSteps(
   return evaluator.steps(step, body, earlier);
 }
 
+function* withWritten(deciding: Steps<Change>, written: () => Doc | undefined): Steps<Modified> {
+  return [yield* deciding, written()];
+}
+
 /** Options of `modifyDocument`. */
 export interface ModifyOptions {
   readonly retry?: RetryableStatement | undefined;
@@ -275,9 +279,8 @@ export async function modifyDocument(
       throw new MongoError('ImmutableField', `An update cannot change the shard key ${collection.shardKey}`);
     return changeOf(operation, collection, decision, current, transaction ? 'transaction' : guard);
   };
-  function* modification(item: Buffer | undefined): Steps<Modified> {
-    return [yield* decisionSteps(operation, item, decoder, changeFor, earlier), written];
-  }
+  const modification = (item: Buffer | undefined) =>
+    withWritten(decisionSteps(operation, item, decoder, changeFor, earlier), () => written);
   try {
     if (transaction !== undefined)
       return await transaction.modify(operation, { collection, key }, modification, isNew ? 'new' : row);
