@@ -202,7 +202,12 @@ export const toProperties = (fields: Doc): JsonObject => writeFields(fields, {},
 /** The fields for some properties of an item, none of them a system property. */
 export const fromProperties = (properties: JsonObject): Doc => readFields(properties, new Map(), false);
 
-function readFields(object: JsonObject, into: Doc, isRoot: boolean, fields?: ReadonlySet<string>): Doc {
+export function readFields(
+  object: JsonObject,
+  into: Doc,
+  isRoot: boolean,
+  fields?: ReadonlySet<string>,
+): Doc {
   let annotated: string[] | undefined;
   for (const name in object) {
     if (name[name.length - ANNOTATION.length] === '@' && name.endsWith(ANNOTATION)) {

@@ -68,7 +68,7 @@ export class CanonicalReader {
 
   /**
    * The end of the top-level member that begins at `from`, and of its annotation; -1 unless it is
-   * canonical. The caller has to check its name against `itemName`. With `isValueSkipped`, the value and the
+   * canonical. The caller has to check that it is no system property. With `isValueSkipped`, the value and the
    * annotation need not be canonical.
    */
   endOfMember(from: number, isValueSkipped: boolean): number {

@@ -6,19 +6,28 @@
  * spliced only if all that is copied is canonical (canonical-text.ts). Any other item is decoded whole.
  * An update that no region will replay needs no such check: copied bytes decode as they did before.
  */
-import { assert, endOfString, isHeavy, LARGE_TEXT_BYTES, spells, valueIn } from '../../../base/index.ts';
+import {
+  assert,
+  endOfString,
+  isHeavy,
+  type JsonObject,
+  LARGE_TEXT_BYTES,
+  spells,
+  valueIn,
+} from '../../../base/index.ts';
 import { systemTailOf } from '../../../resource/index.ts';
 import {
   ANNOTATION,
   annotationOf,
   type Doc,
   fieldName,
-  fromItem,
   fromItemText,
+  isSystemNameAt,
   itemIdOf,
   itemName,
   jsonOf,
   RawDocument,
+  readFields,
   toItemBytes,
   transcodeItem,
   type Value,
@@ -42,10 +51,10 @@ export class PartialDocument extends Map<string, Value> {
   /** The version that was last encoded. */
   #last: { readonly version: Doc; readonly item: Buffer; readonly isWhole: boolean } | undefined;
 
-  constructor(fields: Doc, item: Buffer, parts: readonly Part[], isCanonical: boolean) {
+  constructor(members: JsonObject, item: Buffer, parts: readonly Part[], isCanonical: boolean) {
     super();
     this.isCanonical = isCanonical;
-    for (const [field, value] of fields) this.set(field, value);
+    readFields(members, this, true);
     this.#item = item;
     this.#parts = parts;
   }
@@ -55,7 +64,15 @@ export class PartialDocument extends Map<string, Value> {
     assert(this.isCanonical, 'only canonical items are compared by their bytes');
     const item = toItemBytes(replacement);
     this.#last = { version: replacement, item, isWhole: true };
-    return !item.equals(this.#spliced(this));
+    return !this.#mayEqual(item) || !item.equals(this.#spliced(this));
+  }
+
+  /** Most replacements differ in the copied members at the end, and then no splice is needed to tell. */
+  #mayEqual(item: Buffer): boolean {
+    const last = this.#parts.at(-1);
+    if (typeof last !== 'object') return true;
+    const from = item.length - '}'.length - (last.to - last.from);
+    return from >= 0 && item.compare(this.#item, last.from, last.to, from, item.length - '}'.length) === 0;
   }
 
   /**
@@ -139,14 +156,14 @@ function partialDocumentOf(
   let at = endOfString(item, OPENING.length - 1);
   if (!spells(item, at, ID_MEMBER)) return undefined;
   const parts: Part[] = [];
-  let decoded = '{"id":""';
+  let decoded = '';
   while (at < end) {
     if (item[at] !== COMMA || item[at + 1] !== QUOTE) return undefined;
-    const name = valueIn(item, at + 1, endOfString(item, at + 1)) as string;
-    const field = fieldName(name);
+    const nameTo = endOfString(item, at + 1);
+    const field = fieldName(valueIn(item, at + 1, nameTo) as string);
     const isDecoded = field === '_id' || fields.has(field);
     const to = reader.endOfMember(at + 1, isDecoded || !mustBeCanonical);
-    if (to < 0 || itemName(field, true) !== name) return undefined;
+    if (to < 0 || isSystemNameAt(item, at + 2, nameTo - 1)) return undefined;
     const last = parts.at(-1);
     if (isDecoded) {
       parts.push(field);
@@ -156,6 +173,6 @@ function partialDocumentOf(
     at = to;
   }
   return at === end
-    ? new PartialDocument(fromItem(JSON.parse(`${decoded}}`)), item, parts, mustBeCanonical)
+    ? new PartialDocument(JSON.parse(`{${decoded.slice(1)}}`), item, parts, mustBeCanonical)
     : undefined;
 }

@@ -125,8 +125,9 @@ function reasonOfChange(
 ): string | undefined {
   if (Array.isArray(update) || docsIn(options.get('arrayFilters')).length > 0) return READS;
   if (!isDoc(update)) return undefined;
-  const [tests, operators] = [testsOf(filter), operatorsOf(update)];
   const isUpsert = isTruthy(options.get('upsert'));
+  if (!isUpsert && isByIdAlone(filter) && !target?.indexes.some(isClaiming)) return undefined;
+  const [tests, operators] = [testsOf(filter), operatorsOf(update)];
   if (isUpsert && onlyInserts(update, operators)) return FIRST_ONLY;
   const sort = options.get('sort');
   // A sort chooses among the matches, so it tests its fields.
@@ -144,6 +145,12 @@ function reasonOfChange(
   const claimed = uniques.filter((index) => !index.isSparse || overlap(testedPaths(tests), index.fields));
   const isCombined = uniques.length === 1 && claimed.every((index) => isValueOf(index, tests));
   return claimed.length === 0 || isCombined ? undefined : UNIQUE;
+}
+
+/** The usual filter, which needs no analysis. */
+function isByIdAlone(filter: MaybeValue): boolean {
+  const id = isDoc(filter) && filter.size === 1 ? filter.get('_id') : undefined;
+  return id !== undefined && !isDoc(id) && !(id instanceof Regex);
 }
 
 /** Mongoose adds its timestamps and its version to every upsert, so those do not count. */
@@ -264,8 +271,12 @@ function overlap(some: readonly string[], others: readonly string[]): boolean {
     .some((one) => plainOthers.some((other) => one.startsWith(other) || other.startsWith(one)));
 }
 
+function isClaiming({ isUnique, isPrepared }: Index): boolean {
+  return isUnique || isPrepared;
+}
+
 function uniqueIndexesOf(target: Target): Index[] {
-  return target?.indexes.filter(({ isUnique, isPrepared }) => isUnique || isPrepared) ?? [];
+  return target?.indexes.filter(isClaiming) ?? [];
 }
 
 function docsIn(list: MaybeValue): Doc[] {
