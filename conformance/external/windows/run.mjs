@@ -1,19 +1,21 @@
 // Installs the packed build, and runs scenarios.mjs on Node.js for Windows. Arguments are flags for Node.js.
 // On another system that takes Wine, and the node.exe in WINDOWS_NODE or else conda-forge's. SMALL_DISK names
 // a volume to fill; on Linux the suite mounts one if it may.
-// Needs: npm's registry. Windows, or `wine` with `micromamba` or a node.exe in `WINDOWS_NODE`.
+// Needs: npm's registry. Windows, or Wine 10 with `micromamba` or a node.exe in `WINDOWS_NODE`.
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { makeDataFolder } from '../../harness/program.mjs';
-import { requireProgram } from '../../harness/requirements.mjs';
+import { hasRelease, notRun, requireProgram } from '../../harness/requirements.mjs';
 
 const HERE = import.meta.dirname;
 const ROOT = join(HERE, '../../..');
 const RUN_MS_MAX = 15 * 60_000;
 const isWindows = process.platform === 'win32';
 
-if (!isWindows) requireProgram('wine', 'Debian has it in the packages wine and wine64');
+// Node.js 26 reserves memory in a way that Wine 8 lacks.
+if (!isWindows && !hasRelease('wine', ['--version'], '10'))
+  notRun('Wine 10 or later is not on PATH: Debian 13 has it in the packages wine and wine64');
 if (!isWindows && !process.env.WINDOWS_NODE)
   requireProgram('micromamba', 'it installs Node.js for Windows, unless WINDOWS_NODE names a node.exe');
 
@@ -36,7 +38,7 @@ function install() {
 }
 
 function installNode() {
-  const source = ['--platform', 'win-64', '-c', 'conda-forge', 'nodejs=22'];
+  const source = ['--platform', 'win-64', '-c', 'conda-forge', 'nodejs=26'];
   execFileSync('micromamba', ['create', '-y', '-q', '-p', join(folder, 'node'), ...source]);
   return join(folder, 'node/node.exe');
 }
@@ -57,7 +59,6 @@ function runOnWine(flags) {
     // Without the overrides, Wine offers to download Mono and Gecko.
     ...{ WINEDLLOVERRIDES: 'mscoree=;mshtml=', WINEDEBUG: '-all', LC_ALL: 'C.UTF-8' },
     WINEPATH: `Z:${dirname(node)}`,
-    NODE_OPTIONS: `--no-deprecation --require "Z:${HERE}/wine.cjs"`,
   };
   // Under Wine, Node.js cannot write to a pipe of the host.
   const log = openSync(join(folder, 'log'), 'a');
