@@ -115,7 +115,8 @@ async function runInDatabase(
   };
   const operation = new Operation(services, client, body);
   if (statement.transaction !== undefined) operation.snapshot = readingFrom(services, statement.transaction);
-  const isRelayed = statement.continuation !== undefined && services.nodes.all.length > 0;
+  // A cursor has its node. Any other command runs here, since a relay would drop its snapshot.
+  const isRelayed = firstName(command) === 'getMore' && services.nodes.all.length > 0;
   const result = await (isRelayed ? executeOnItsNode(operation) : executeNoted(operation));
   // The reply may hold documents that are already encoded.
   const decoding = decodeSteps(encodeDocument(result), { containers: Infinity }, 'document');
