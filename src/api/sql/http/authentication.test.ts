@@ -121,26 +121,23 @@ describe('the signed payload', () => {
     const authentication = new Authentication({ nowMs: () => NOW }, () => keys);
     const headers = { authorization: token(`get\ndbs\ndbs/d\n${dated}\n\n`), 'x-ms-date': DATE };
     for (const _ of [1, 2]) expect(authentication.check(...requestOf('GET', '/dbs/d', headers))).toBe('all');
-    expect(authentication.remembered).toBe(1);
     keys = { primary: OTHER };
     expect(() => authentication.check(...requestOf('GET', '/dbs/d', headers))).toThrow(code('Unauthorized'));
   });
 
-  test.each([
-    { times: 1, least: 0, most: 0 },
-    { times: 2, least: 4096, most: 8192 },
-  ])(
-    'of 9,000 signatures that come $times times, the cache keeps at most $most',
-    ({ times, least, most }) => {
-      const authentication = new Authentication({ nowMs: () => NOW }, () => KEYS);
-      for (let i = 0; i < 9000; i++) {
-        const headers = { authorization: token(`get\ndbs\ndbs/d${i}\n${dated}\n\n`), 'x-ms-date': DATE };
-        for (let n = 0; n < times; n++) authentication.check(...requestOf('GET', `/dbs/d${i}`, headers));
-      }
-      expect(authentication.remembered).toBeGreaterThanOrEqual(least);
-      expect(authentication.remembered).toBeLessThanOrEqual(most);
-    },
-  );
+  test('a cached signature serves no other path, method or kind of date', () => {
+    const authentication = new Authentication({ nowMs: () => NOW }, () => KEYS);
+    const authorization = token(`get\ndbs\ndbs/d\n${dated}\n\n`);
+    const send = (method, target, name = 'x-ms-date') =>
+      authentication.check(...requestOf(method, target, { authorization, [name]: DATE }));
+    expect(send('GET', '/dbs/d')).toBe('all');
+    for (const other of [
+      ['GET', '/dbs/e'],
+      ['DELETE', '/dbs/d'],
+      ['GET', '/dbs/d', 'date'],
+    ])
+      expect(() => send(...other)).toThrow(code('Unauthorized'));
+  });
 });
 
 describe('the request date', () => {

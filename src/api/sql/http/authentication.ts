@@ -1,8 +1,8 @@
 import { createHmac, createSecretKey, type KeyObject } from 'node:crypto';
-import { hashText } from '../../../base/index.ts';
 import { DatabaseError } from '../../../errors/index.ts';
 import type { HttpRequest, Runtime } from '../../../runtime/index.ts';
 import type { Route } from './route.ts';
+import { VerifiedSignatures } from './verified-signatures.ts';
 
 /** The account's keys in base64. A read-only key permits only requests that change nothing. */
 export interface AccountKeys {
@@ -30,21 +30,6 @@ export function bearerTokenOf({ headers: { authorization } }: HttpRequest): stri
 
 /** Clients whose clock differs more than this from ours are refused. */
 const SKEW_MS_MAX = 15 * 60_000;
-/** The size of each of the two generations of the cache of verified signatures. */
-const REMEMBERED_MAX = 4096;
-/** A signature is cached if it comes again within about this many others that were not cached. */
-const SIGHTINGS = 2048;
-/** A signature is a hash already, so its first characters tell it from others. */
-const SIGHTED_LENGTH = 8;
-
-/** A request whose signature was verified. Its date must still be checked on each use. */
-interface Verified {
-  readonly method: string;
-  readonly target: string;
-  readonly date: string;
-  readonly isStandard: boolean;
-  readonly signer: SigningKey;
-}
 
 interface SigningKey {
   readonly secret: KeyObject;
@@ -57,19 +42,12 @@ interface SigningKey {
  * Checks the master-key signature of requests.
  *
  * A signature stays valid until the keys change, so a verified one is cached with everything that went into
- * it, and only the date is checked each time. The cache gets hits because dates have a resolution of a
- * second, so writes, queries and reads of hot items repeat their signatures. It takes only a signature that
- * has come twice. An entry keeps its request's whole head alive, and one for each read of another item would
- * fill V8's old generation, whose collections pause the server.
+ * it, and only the date is checked each time.
  */
 export class Authentication {
   readonly #runtime: Pick<Runtime, 'nowMs'>;
   readonly #keys: () => AccountKeys;
-  /** The cache, by authorization header. When the newer generation is full, the older one is dropped. */
-  #verified = new Map<string, Verified>();
-  #verifiedBefore = new Map<string, Verified>();
-  /** The hashes of the last verified signatures, each in the slot that its low bits name. */
-  readonly #sightings = new Int32Array(SIGHTINGS);
+  readonly #verified = new VerifiedSignatures();
   #keysInUse: AccountKeys | undefined;
   #signingKeys: readonly SigningKey[] = [];
   #lastDate = '';
@@ -79,11 +57,6 @@ export class Authentication {
   constructor(runtime: Pick<Runtime, 'nowMs'>, keys: () => AccountKeys) {
     this.#runtime = runtime;
     this.#keys = keys;
-  }
-
-  /** How many signatures are remembered. */
-  get remembered(): number {
-    return this.#verified.size + this.#verifiedBefore.size;
   }
 
   /**
@@ -119,33 +92,14 @@ export class Authentication {
     }
     this.#refreshKeys();
     const isStandard = headers['x-ms-date'] === undefined;
-    const known = this.#verified.get(authorization) ?? this.#verifiedBefore.get(authorization);
-    const isKnown =
-      known !== undefined &&
-      known.method === request.method &&
-      known.target === request.target &&
-      known.date === date &&
-      known.isStandard === isStandard;
-    const signer = isKnown ? known.signer : this.#verify({ request, route, date, isStandard }, authorization);
-    this.#checkDate(date);
-    return signer;
-  }
-
-  #hasComeBefore(signature: string): boolean {
-    const hash = hashText(signature.slice(0, SIGHTED_LENGTH)) | 0;
-    const slot = hash & (SIGHTINGS - 1);
-    const before = this.#sightings[slot];
-    this.#sightings[slot] = hash;
-    return before === hash;
-  }
-
-  #remember(authorization: string, { request, date, isStandard }: SignedRequest, signer: SigningKey): void {
-    if (this.#verified.size >= REMEMBERED_MAX) {
-      this.#verifiedBefore = this.#verified;
-      this.#verified = new Map();
+    const texts = [date, request.target, request.method, isStandard ? 'date' : '', authorization];
+    let signer = this.#verified.signerOf(texts);
+    if (signer < 0) {
+      signer = this.#verify({ request, route, date, isStandard }, authorization);
+      this.#verified.add(texts, signer);
     }
-    const { method, target } = request;
-    this.#verified.set(authorization, { method, target, date, isStandard, signer });
+    this.#checkDate(date);
+    return this.#signingKeys[signer] as SigningKey;
   }
 
   #refreshKeys(): void {
@@ -153,23 +107,21 @@ export class Authentication {
     if (keys === this.#keysInUse) return;
     this.#keysInUse = keys;
     this.#verified.clear();
-    this.#verifiedBefore.clear();
     this.#signingKeys = [
       ...[keys.primary, keys.secondary].flatMap((key) => signingKey(key, 'all')),
       ...[keys.primaryReadOnly, keys.secondaryReadOnly].flatMap((key) => signingKey(key, 'read')),
     ];
   }
 
-  #verify(signed: SignedRequest, authorization: string): SigningKey {
+  /** Returns the signer's place among the signing keys. */
+  #verify(signed: SignedRequest, authorization: string): number {
     const start = signatureStart(authorization);
     const payloads = payloadsOf(signed);
     for (const payload of payloads) {
-      for (const signer of this.#signingKeys) {
-        const expected = createHmac('sha256', signer.secret).update(payload).digest('base64');
-        if (!endsWithText(authorization, start, expected)) continue;
-        if (this.#hasComeBefore(expected)) this.#remember(authorization, signed, signer);
-        return signer;
-      }
+      const signer = this.#signingKeys.findIndex(({ secret }) =>
+        endsWithText(authorization, start, createHmac('sha256', secret).update(payload).digest('base64')),
+      );
+      if (signer >= 0) return signer;
     }
     if (/%(?![\da-f]{2})/i.test(authorization)) throw malformed(authorization);
     throw new DatabaseError(
