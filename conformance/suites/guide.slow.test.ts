@@ -1,8 +1,11 @@
 /** Runs the examples of each page of the guide, and compares what they print. `-u` writes that into the page. */
 import { globSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect } from 'vitest';
+import { oneMachine } from '../harness/deployment.ts';
 import { followPage, isShown, ROOT } from '../harness/guide-reader.ts';
+
+const { test } = oneMachine('each page starts its own server');
 
 /** The pages that this suite cannot run, each with the reason. */
 const NOT_RUN = {
