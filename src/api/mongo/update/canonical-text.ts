@@ -68,8 +68,8 @@ export class CanonicalReader {
 
   /**
    * The end of the top-level member that begins at `from`, and of its annotation; -1 unless it is
-   * canonical. The caller has to check that it is no system property. With `isValueSkipped`, the value and the
-   * annotation need not be canonical.
+   * canonical. The caller has to check that it is no system property. With `isValueSkipped`, the value and
+   * the annotation need not be canonical.
    */
   endOfMember(from: number, isValueSkipped: boolean): number {
     return this.#member(from, 0, isValueSkipped);

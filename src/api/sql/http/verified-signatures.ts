@@ -8,7 +8,7 @@
 import { NAME_HASH_SEED, nextNameHash } from '../../../base/index.ts';
 
 const SLOTS = 8_192;
-/** A slot has its signer's number plus one, and then each text after its length. A longer entry is not kept. */
+/** A slot has its signer's number plus one, then each text after its length. Longer ones are not kept. */
 const SLOT_BYTES = 256;
 /** A signature is a hash already, so its last characters choose the slot. */
 const HASHED_LENGTH = 12;
