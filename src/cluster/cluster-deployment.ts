@@ -38,12 +38,13 @@ import {
   waitAtMost,
 } from '../deployment/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type {
-  LedgerMode,
-  ListenerCounts,
-  RecordedCosts,
-  RunningOperation,
-  SlowOperation,
+import {
+  type LedgerMode,
+  type ListenerCounts,
+  type RecordedCosts,
+  ReplicationLags,
+  type RunningOperation,
+  type SlowOperation,
 } from '../monitor/index.ts';
 import { type AdmissionOptions, awaitAdmission } from '../region/index.ts';
 import { waitUntil } from '../runtime/index.ts';
@@ -80,6 +81,7 @@ export class ClusterDeployment implements Deployment {
   readonly shards: ClusterDeployment[] = [];
   readonly growth: Growth | undefined;
   readonly faults: ClusterFaults;
+  readonly lags: ReplicationLags;
   readonly seeding: SeedingWatch;
   protected readonly readings: RegionReadings;
   readonly #options: ClusterDeploymentOptions;
@@ -96,6 +98,7 @@ export class ClusterDeployment implements Deployment {
     this.directory = options.directory;
     this.faults = options.faults;
     this.growth = options.growth;
+    this.lags = options.whole?.lags ?? new ReplicationLags(options.runtime);
     this.seeding = new SeedingWatch(this.directory, (region) => this.readings.ask(region, 'fill'));
     this.#followShards();
     if (options.whole === undefined) this.directory.onChange(() => this.#followShards());

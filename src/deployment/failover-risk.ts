@@ -1,9 +1,10 @@
 /**
  * Measures what a forced failover put at risk, and keeps the report in the account.
  *
- * The writes at risk are those of the lost region that its successor lacked. The first report is an estimate
- * from the other regions' last contact with it (their `exposure`), and records what the successor had
- * (`replicated`). When the lost region answers again, it counts the writes in its later entries.
+ * The writes at risk are those of the lost region that its successor lacked. The first report is an estimate:
+ * the successor's replication lag, and the time since the other regions' last contact (their `exposure`). It
+ * records what the successor had (`replicated`). When the lost region answers again, it counts the writes in
+ * its later entries.
  */
 import { type Directory, type FailoverReport, servingRegions } from '../account/index.ts';
 import type { Deployment, PartitionStatus, RegionStatus } from '../api/management/index.ts';
@@ -16,7 +17,7 @@ export interface FailoverRiskOptions {
   readonly logger: Logger;
   readonly directory: Pick<Directory, 'state' | 'execute'>;
   /** Absent: no reports are made. */
-  readonly observer?: Pick<Deployment, 'status' | 'metrics' | 'countUnreplicated'>;
+  readonly observer?: Pick<Deployment, 'status' | 'metrics' | 'lags' | 'countUnreplicated'>;
   readonly shard?: number | undefined;
 }
 
@@ -41,14 +42,15 @@ export async function reportRisk(
   await directory.execute({ kind: 'reportFailover', report });
 }
 
-/** What the other regions know of the writes that the loss of `region` puts at risk. */
+/** What is known of the writes that the loss of `region` puts at risk. */
 export async function estimateRisk(
   { runtime, directory, observer, shard }: FailoverRiskOptions,
   region: string,
 ): Promise<FailoverReport | undefined> {
   if (observer === undefined) return undefined;
   const { regions, revision: id, consistency } = directory.state;
-  const origin = regions.find(({ name }) => name === region)?.origin ?? 0;
+  const lost = regions.find(({ name }) => name === region);
+  const origin = lost?.origin ?? 0;
   const others = servingRegions(directory.state).filter(({ name }) => name !== region);
   const successor = regions.find(({ name }) => name !== region)?.name ?? '';
   const report = { id, atMs: runtime.nowMs(), region, origin, successor, shard, writes: 0, windowMs: 0 };
@@ -62,7 +64,14 @@ export async function estimateRisk(
   const exposure = metrics
     .map((one) => one?.exposure?.filter((peer) => peer.region === region) ?? [])
     .find(({ length }) => length > 0);
-  const writes = exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
+  const { state } = directory;
+  // Rows of secondary indexes are no client's writes.
+  const ranges = successorStatus?.partitions.filter(
+    ({ container }) => state.containers[container]?.definition.secondaryIndex === undefined,
+  );
+  const lag = lost && ranges && observer.lags.lacking(state, lost, ranges);
+  // A coordinator that took over after the loss has never read the lost region.
+  const writes = lag ?? exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
   const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
   const positions = successorStatus?.partitions.map((one) => [
     `${one.container} ${one.pkRangeId}`,

@@ -14,12 +14,13 @@ import {
   type WriteCount,
 } from '../api/management/index.ts';
 import { DatabaseError } from '../errors/index.ts';
-import type {
-  LedgerMode,
-  ListenerCounts,
-  RecordedCosts,
-  RunningOperation,
-  SlowOperation,
+import {
+  type LedgerMode,
+  type ListenerCounts,
+  type RecordedCosts,
+  ReplicationLags,
+  type RunningOperation,
+  type SlowOperation,
 } from '../monitor/index.ts';
 import {
   type AdmissionOptions,
@@ -68,6 +69,7 @@ export class LocalDeployment implements Deployment {
   readonly directory: Directory;
   readonly faults: FaultRegistry;
   readonly changes: RegionChanges;
+  readonly lags: ReplicationLags;
   readonly seeding: SeedingWatch;
   readonly route: GlobalRoute;
   readonly #failover: AutomaticFailover;
@@ -81,6 +83,7 @@ export class LocalDeployment implements Deployment {
     const { runtime, latencyMs, disk, directory } = options;
     this.#options = options;
     this.directory = directory;
+    this.lags = new ReplicationLags(runtime);
     this.seeding = new SeedingWatch(directory, async (region) => [this.#members.get(region)?.fill()]);
     this.route = new GlobalRoute({
       runtime,

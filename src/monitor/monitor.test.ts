@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { monitoredRegions } from '../../test/kit/monitored-regions.ts';
 import { PATH, RegionDeployment } from '../../test/kit/region-deployment.ts';
+import { DOCS, KEY_P, sqlClient } from '../../test/kit/sql-client.ts';
 import { SimulatedDisk } from '../../test/simulation/environment/simulated-disk.ts';
 import { finish, Histogram, loggerOf } from '../base/index.ts';
 import { replaceFile } from '../runtime/index.ts';
@@ -11,8 +12,9 @@ import { openMonitor } from './monitor.ts';
 import { slaReport } from './sla-report.ts';
 import { countUpTo, histogramSummary, percentile, summaryOf } from './summary.ts';
 
-async function open() {
+async function open(more = {}) {
   const world = await RegionDeployment.open({
+    ...more,
     regions: ['A', 'B'],
     settings: { rateLimit: true, probeSeconds: 5 },
   });
@@ -124,17 +126,39 @@ test('a dropped container keeps its last requests', async () => {
   ]);
 });
 
-test('the lag has the age of writes from before a restart of their region', async () => {
+test('the first lag after a restart has the items and the age of the earlier writes', async () => {
   const { world, write, monitor } = await open();
   await world.run(2000);
   world.isolate('B');
   await write(7);
-  await world.run(40_000);
+  await world.run(20_000);
+  const batch = ['x', 'y', 'z'].map((id) => ({ operationType: 'Create', resourceBody: { id, pk: 'p' } }));
+  const headers = { 'x-ms-cosmos-is-batch-request': 'true', 'x-ms-cosmos-batch-atomic': 'true', ...KEY_P };
+  await world.until(sqlClient(world, { region: 'A' }).send(`POST ${DOCS}`, batch, headers));
+  await world.run(20_000);
+  await world.until(monitor.close());
   world.crash('A');
   await world.start('A');
-  await world.run(20_000);
-  const [lag] = monitor.lags.update(monitor.state, []).filter(({ region }) => region === 'B');
-  expect(lag).toMatchObject({ operations: 7, ms: expect.toSatisfy((ms) => ms > 59_000 && ms < 66_000) });
+  await world.run(100);
+  const lags = world.lags.update(monitor.state, [world.region('A').metrics()]);
+  expect(lags.filter(({ region }) => region === 'B')).toMatchObject([
+    { operations: 10, ms: expect.toSatisfy((ms) => ms > 40_000 && ms < 44_000) },
+  ]);
+});
+
+test("a failover's known writes are the lag of the successor", async () => {
+  const { world, write, monitor } = await open({ reportsFailovers: true });
+  await write(2);
+  await world.run(2000);
+  world.isolate('B');
+  await write(7);
+  await world.run(12_000);
+  world.crash('A');
+  await world.run(12_000);
+  const lags = world.lags.update(monitor.state, []);
+  expect(lags.filter(({ region }) => region === 'B')).toMatchObject([{ operations: 7 }]);
+  await world.until(world.changes.takeOffline('A'));
+  expect(monitor.state.failovers).toMatchObject([{ region: 'A', successor: 'B', writes: 7 }]);
 });
 
 test('the lag of a region that was taken offline keeps growing', async () => {
@@ -146,7 +170,7 @@ test('the lag of a region that was taken offline keeps growing', async () => {
   await world.until(world.changes.takeOffline('B'));
   await write(4);
   await world.run(20_000);
-  expect(monitor.lags.update(monitor.state, [])).toMatchObject([{ region: 'B', peer: 'A', operations: 7 }]);
+  expect(world.lags.update(monitor.state, [])).toMatchObject([{ region: 'B', peer: 'A', operations: 7 }]);
 });
 
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {

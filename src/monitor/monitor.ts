@@ -13,7 +13,7 @@ import { DecidedWrites } from './decided-writes.ts';
 import { type AccountEvent, EVENTS_MAX, Events } from './events.ts';
 import type { Documents } from './files.ts';
 import { History, MINUTE_MS, SAMPLE_MS } from './history.ts';
-import { ReplicationLags } from './replication-lags.ts';
+import type { ReplicationLags } from './replication-lags.ts';
 import { RequestTotals } from './requests/request-totals.ts';
 import { ResourceSampler } from './resources.ts';
 import { overdueWrites, type RegionReading, Sampler } from './sampler.ts';
@@ -34,6 +34,7 @@ export interface MonitorOptions {
   readonly deployment: {
     readonly regions: readonly string[];
     readonly directory: Pick<Directory, 'state' | 'onChange'>;
+    readonly lags: ReplicationLags;
     /** Undefined if the region is down. */
     metrics(region: string): Promise<RegionReading | undefined>;
     takeCounts(region: string): Promise<readonly ListenerCounts[]>;
@@ -52,7 +53,6 @@ export class Monitor {
   readonly history: History;
   readonly alerts: Alerts;
   readonly backups: Backups;
-  readonly lags: ReplicationLags;
   readonly #options: MonitorOptions;
   readonly #files: Documents;
   readonly #events: Events;
@@ -79,7 +79,6 @@ export class Monitor {
     this.#sampledMs = this.#openedMs;
     this.#sampledState = this.state;
     this.history = new History(options.runtime);
-    this.lags = new ReplicationLags(options.runtime);
     this.#events = new Events(options.runtime);
     const shared = { account: this.state.id, files: this.#files, history: this.history };
     this.alerts = new Alerts({ post: postWebhook, ...options, ...shared });
@@ -192,7 +191,7 @@ export class Monitor {
     const readings = answers.flatMap(([, reading]) => reading ?? []);
     const { state } = this;
     const sampler = new Sampler(state, this.#sampledState);
-    const lags = this.lags.update(state, readings);
+    const lags = deployment.lags.update(state, readings);
     if (isHealthCheck) {
       sampler.addHealth(readings);
       for (const line of this.#events.noteHealth(state, readings)) this.#options.logger.warn(line);

@@ -4,7 +4,7 @@
  * Neither end of a broken link knows that figure. The receiver has not heard of the writes, and the writer
  * cannot tell a lost write from a lost confirmation. The monitor reaches both, so it compares their vectors.
  */
-import { type AccountState, isProbeContainer, servingRegions } from '../account/index.ts';
+import { type AccountState, isProbeContainer, type RegionRecord, servingRegions } from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
 export interface Lag {
@@ -83,6 +83,16 @@ export class ReplicationLags {
         return { region, peer, ...known, ranges: undefined };
       });
     });
+  }
+
+  /**
+   * How many writes of `writer` a region lacks that holds `ranges`, in those ranges. Undefined if `writer` has
+   * never reported its progress.
+   */
+  lacking(state: AccountState, writer: RegionRecord, ranges: readonly RangeProgress[]): number | undefined {
+    const held = new Map(ranges.map((one) => [rangeKey(one), one]));
+    const backlog = this.#readings.get(writer.name)?.progress?.filter((one) => held.has(rangeKey(one)));
+    return backlog && this.#behind(state, writer.origin, backlog, held).operations;
   }
 
   #behind(

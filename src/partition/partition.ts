@@ -12,7 +12,7 @@
  * `DurableLog` and `StoredViews` say how far memory, the log and the store have come.
  */
 
-import type { Origin, VersionVector } from '../causality/index.ts';
+import type { Dot, Origin, VersionVector } from '../causality/index.ts';
 import type { DatabaseError } from '../errors/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { StoredPut } from '../merge/index.ts';
@@ -20,12 +20,13 @@ import { DeletedSpans } from './cache/deleted-spans.ts';
 import { decodeEntry } from './codec/entry.ts';
 import type { HeldItem } from './codec/held-item.ts';
 import type { ItemKey } from './codec/item-key.ts';
+import { loggedWrites } from './history/logged-writes.ts';
 import type { PartitionHistory } from './history/partition-history.ts';
 import { familyIn, holds } from './history/split-lineage.ts';
 import type { FlushablePartition, PartitionListeners } from './partition-interfaces.ts';
 import type { PartitionOptions } from './partition-options.ts';
 import { pieceAt, receive } from './receive/receive.ts';
-import type { ReplicatedPartition } from './replicated-partition.ts';
+import type { LoggedWrite, ReplicatedPartition } from './replicated-partition.ts';
 import { AppliedPosition } from './state/applied-position.ts';
 import type { DurableLog } from './state/durable-log.ts';
 import { KeyDeletions } from './state/key-deletions.ts';
@@ -238,6 +239,10 @@ export class Partition implements PartitionWriter, FlushablePartition, Replicate
 
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]> {
     return this.history.log.readWithin(this.#options.descent?.range, fromLsn, bytesMax);
+  }
+
+  writesAfter(dot: Dot): AsyncIterable<LoggedWrite> {
+    return loggedWrites(this, this.history.log.head(), dot);
   }
 
   // --- recovery ----------------------------------------------------------------------------------------

@@ -1,6 +1,15 @@
-import type { Origin, VersionVector } from '../causality/index.ts';
+import type { Dot, Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
 import type { PreparedParts } from './state/prepared-parts.ts';
+
+/** One log entry of a known origin. */
+export interface LoggedWrite {
+  readonly n: number;
+  /** Its timestamp, as Unix time. */
+  readonly atMs: number;
+  /** How many items of the partition it puts or deletes. */
+  readonly items: number;
+}
 
 /** Replication's interface to a physical partition: a durable sequence of entries with a version vector. */
 export interface ReplicatedPartition {
@@ -24,6 +33,8 @@ export interface ReplicatedPartition {
   coveredLsn(vector: VersionVector): Lsn;
   /** Durable entries from `fromLsn` on; see Log.read. */
   read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]>;
+  /** The durable entries of the dot's origin that follow it, as far as the log still has them. */
+  writesAfter(dot: Dot): AsyncIterable<LoggedWrite>;
   /**
    * The writes that `origin` must have held durably, because garbage collection in this region relied on
    * that; undefined if none. Do not mutate the result.

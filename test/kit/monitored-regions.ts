@@ -9,6 +9,7 @@ export function monitoredRegions(world) {
   const deployment = {
     regions: world.names,
     directory: world.directory,
+    lags: world.lags,
     metrics: async (name) => (world.isUp(name) ? world.region(name).metrics() : undefined),
     takeCounts: async (name) => (name === 'A' ? [log.takeCounts()] : []),
   };

@@ -11,6 +11,7 @@ import type { Origin } from '../../src/causality/index.ts';
 import { DeciderWatch, RegionChanges, type RegionHosts } from '../../src/deployment/index.ts';
 import type { Items } from '../../src/engine/index.ts';
 import { createMemoryLog, type Log, type MemoryLog, type MemoryMedium } from '../../src/log/index.ts';
+import { ReplicationLags } from '../../src/monitor/index.ts';
 import {
   type AdmissionOptions,
   awaitAdmission,
@@ -135,6 +136,7 @@ export class RegionDeployment {
   readonly #nodes = new Map<string, Node>();
   readonly #admission: AdmissionOptions;
   readonly #caughtUp = new Map<string, Origin>();
+  readonly lags: ReplicationLags;
   readonly #launching = new Map<string, Promise<void>>();
   #lives = 0;
 
@@ -149,6 +151,7 @@ export class RegionDeployment {
     this.accountLog = parts.accountLog;
     this.random = parts.random;
     const runtime = this.runtime.forRegion('server');
+    this.lags = new ReplicationLags(runtime);
     this.changes = this.#newChanges();
     const latest = (region: string) => this.statusOf(region);
     const marks = {
@@ -167,6 +170,7 @@ export class RegionDeployment {
       logger: loggerOf((line) => line.includes('forced failover of') || this.failures.push(line)),
       ...(this.#options.reportsFailovers && {
         observer: {
+          lags: this.lags,
           status: async (name) => this.statusOf(name),
           metrics: async (name) => this.statusOf(name) && this.region(name).metrics(),
         },

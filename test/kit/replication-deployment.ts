@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import { assert } from '../../src/base/index.ts';
 import { type Origin, VersionVector } from '../../src/causality/index.ts';
+import { loggedWrites } from '../../src/partition/history/logged-writes.ts';
 import {
   encodeEntry,
   type PartitionTable,
@@ -90,6 +91,14 @@ class ArrayPartition implements ReplicatedPartition {
       bytes += entry.length;
     }
     return entries;
+  }
+
+  holds(): boolean {
+    return true;
+  }
+
+  writesAfter(dot) {
+    return loggedWrites(this, this.head, dot);
   }
 
   write(bodyBytes: number): Promise<void> {

@@ -76,7 +76,7 @@ export function regionalRequest(request: HttpRequest): HttpRequest {
 export async function topologyBody(source: MetricsSource, allowFaults: boolean): Promise<JsonObject> {
   const { deployment } = source;
   const { state } = deployment.directory;
-  const [{ found, lags }, rows] = await Promise.all([readRegions(source), deployment.seeding?.rows()]);
+  const [{ found, lags }, rows] = await Promise.all([readRegions(deployment), deployment.seeding?.rows()]);
   const regions = state.regions.map(({ name, phase }) => {
     const metrics = found.find(({ region }) => region === name);
     const behind = new Map(lags.filter(({ region }) => region === name).map((lag) => [lag.peer, lag]));

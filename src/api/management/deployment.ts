@@ -8,6 +8,7 @@ import type {
   ListenerCounts,
   RangeProgress,
   RecordedCosts,
+  ReplicationLags,
   RunningOperation,
   SlowOperation,
 } from '../../monitor/index.ts';
@@ -23,6 +24,8 @@ export interface Deployment {
   readonly directory: Pick<Directory, 'state' | 'execute' | 'onChange'>;
   readonly faults: Faults;
   readonly changes: RegionChanges;
+  /** Keeps the last progress that the monitor or a request has read of each region. */
+  readonly lags: ReplicationLags;
   /** The same operations on one shard. Absent or empty where shards cannot fail over alone. */
   readonly shards?: readonly Deployment[];
   /** Absent where a running account cannot gain shards. */

@@ -221,7 +221,7 @@ async function ready({ deployment }: ManagementOptions): Promise<HttpResponse> {
 
 async function replication(options: ManagementOptions): Promise<HttpResponse> {
   const { deployment } = options;
-  const [answering, { lags }] = await Promise.all([statuses(deployment), readRegions(options)]);
+  const [answering, { lags }] = await Promise.all([statuses(deployment), readRegions(deployment)]);
   const rows = answering.flatMap((status) =>
     status.partitions.map((partition) => replicationRow(deployment, status, partition, lags)),
   );

@@ -56,7 +56,7 @@ interface MetricsOptions {
 export async function readMetrics(source: MetricsSource): Promise<MetricFamily[]> {
   const { runtime, deployment, monitor } = source;
   const [{ found, lags }, seeding] = await Promise.all([
-    readRegions(source),
+    readRegions(source.deployment),
     deployment.seeding?.rows(),
     monitor?.refresh(),
   ]);

@@ -1,4 +1,4 @@
-import { type Monitor, type PairLag, ReplicationLags } from '../../monitor/index.ts';
+import type { Monitor, PairLag } from '../../monitor/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
 import type { Deployment, RegionMetrics } from './deployment.ts';
 
@@ -10,11 +10,9 @@ export interface MetricsSource {
 
 /** The metrics of the regions that answer now, and the lag between all that serve. */
 export async function readRegions(
-  source: MetricsSource,
+  deployment: Deployment,
 ): Promise<{ found: RegionMetrics[]; lags: PairLag[] }> {
-  const { runtime, deployment, monitor } = source;
   const answers = await Promise.all(deployment.regions.map((region) => deployment.metrics(region)));
   const found = answers.filter((one) => one !== undefined);
-  const lags = monitor?.lags ?? new ReplicationLags(runtime);
-  return { found, lags: lags.update(deployment.directory.state, found) };
+  return { found, lags: deployment.lags.update(deployment.directory.state, found) };
 }

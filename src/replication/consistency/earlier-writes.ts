@@ -1,59 +1,61 @@
-import { type Origin, unixMs, VersionVector } from '../../causality/index.ts';
-import { peekEntry, type ReplicatedPartition } from '../../partition/index.ts';
+import type { Dot } from '../../causality/index.ts';
+import type { ReplicatedPartition } from '../../partition/index.ts';
 import type { Runtime } from '../../runtime/index.ts';
+import { OwnWrites } from './own-writes.ts';
 
-const READ_BYTES = 64 * 1024;
+/** One pass over the log, for the writes that follow the one numbered `after`. */
+interface Scan {
+  readonly after: number;
+  /** Undefined until the first write is found. */
+  found?: OwnWrites;
+}
 
 /**
- * The ages of this region's writes from before it opened a partition. No monotonic clock spans a restart, so
- * they come from the log's timestamps. They throttle writes and show as lag, but never grant a lease.
+ * This region's writes from before it opened a partition, as its log has them. No monotonic clock spans a
+ * restart, so their ages come from timestamps. They throttle writes and show as lag, but never grant a lease.
  */
 export class EarlierWrites {
   readonly #runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>;
-  readonly #self: Origin;
-  readonly #partition: ReplicatedPartition;
-  readonly #openedAtMs: number;
-  /** By the number of a write: when it was made, on the monotonic clock. */
-  readonly #madeAtMs = new Map<number, number>();
+  readonly #partition: Pick<ReplicatedPartition, 'writesAfter'>;
+  readonly #last: Dot;
+  /** On the monotonic clock. No earlier write is younger. */
+  readonly openedAtMs: number;
+  #scan: Scan | undefined;
 
-  constructor(runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>, self: Origin, partition: ReplicatedPartition) {
+  constructor(
+    runtime: Pick<Runtime, 'monotonicMs' | 'nowMs'>,
+    partition: Pick<ReplicatedPartition, 'writesAfter'>,
+    last: Dot,
+  ) {
     this.#runtime = runtime;
-    this.#self = self;
     this.#partition = partition;
-    this.#openedAtMs = runtime.monotonicMs();
+    this.#last = last;
+    this.openedAtMs = runtime.monotonicMs();
   }
 
-  /** The age of the n-th write. Infinite until the log has been read, which the first call begins. */
-  ageMs(n: number): number {
-    if (!this.#madeAtMs.has(n)) {
-      this.#madeAtMs.set(n, Number.NEGATIVE_INFINITY);
-      // If the entry was trimmed or cannot be read, its age stays unknown until the peer has it.
-      this.#find(n).catch(() => undefined);
+  /** What is known so far of the writes that follow the n-th. The first call begins to read them. */
+  after(n: number): OwnWrites | undefined {
+    if (n >= this.#last.n) return undefined;
+    if (this.#scan === undefined || n < this.#scan.after) {
+      this.#scan = { after: n };
+      // Entries that cannot be read stay unknown until the other regions have them.
+      this.#read(this.#scan).catch(() => undefined);
     }
-    return this.#runtime.monotonicMs() - (this.#madeAtMs.get(n) ?? Number.NEGATIVE_INFINITY);
+    return this.#scan.found;
   }
 
-  /** Like `ageMs`, but an unknown age counts from the opening of the partition. */
-  leastAgeMs(n: number): number {
-    const ms = this.ageMs(n);
-    return Number.isFinite(ms) ? ms : this.#runtime.monotonicMs() - this.#openedAtMs;
+  /** Stops reading and frees the result, once every region has these writes. */
+  prune(acknowledgedByAll: number): void {
+    if (acknowledgedByAll >= this.#last.n) this.#scan = undefined;
   }
 
-  async #find(n: number): Promise<void> {
-    const [partition, self] = [this.#partition, this.#self];
-    const others = [...partition.vector.entries()].filter(([origin]) => origin !== self);
-    const before = new VersionVector(others);
-    before.advance(self, n - 1);
-    for (let lsn = partition.coveredLsn(before) + 1; lsn <= partition.tail();) {
-      const entries = await partition.read(lsn, READ_BYTES);
-      if (entries.length === 0) return;
-      const found = entries.map(peekEntry).find(({ dot }) => dot.origin === self && dot.n >= n);
-      if (found !== undefined) {
-        const ageMs = this.#runtime.nowMs() - unixMs(found.time);
-        this.#madeAtMs.set(n, Math.min(this.#openedAtMs, this.#runtime.monotonicMs() - ageMs));
-        return;
-      }
-      lsn += entries.length;
+  async #read(scan: Scan): Promise<void> {
+    const { origin, n: last } = this.#last;
+    const offsetMs = this.#runtime.monotonicMs() - this.#runtime.nowMs();
+    for await (const { n, atMs, items } of this.#partition.writesAfter({ origin, n: scan.after })) {
+      if (this.#scan !== scan || n > last) return;
+      scan.found ??= new OwnWrites(n - 1);
+      scan.found.note(n, Math.min(this.openedAtMs, atMs + offsetMs), items);
     }
   }
 }

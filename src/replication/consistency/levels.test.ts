@@ -34,7 +34,7 @@ class Writer {
 
   #table(): PartitionTable {
     const knownOf = (origin: Origin) => (origin === 3 ? this.restedOn : undefined);
-    const log = { coveredLsn: () => 0, read: async () => [] };
+    const log = { writesAfter: () => [] };
     const partition = { number: PARTITION, vector: this.vector, tail: () => this.#written, knownOf, ...log };
     const none = () => () => undefined;
     return {

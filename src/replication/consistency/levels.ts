@@ -117,6 +117,8 @@ export class Levels {
     if (vector === undefined) return;
     if (parent !== undefined) this.reports.inherit(number, parent);
     this.#replicationLag.opened(number, vector.get(this.#options.self), parent);
+    // Begins to read the earlier writes that others lack, so that the first figure of the lag has them.
+    this.unconfirmed(number);
     this.staleness.opened(number);
     this.commits.opened(number, parent);
   }

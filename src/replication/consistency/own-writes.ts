@@ -26,12 +26,12 @@ interface Mark {
 export class OwnWrites {
   #marks: Mark[] = [];
   /** The writes up to this counter predate this object, so their age is unknown. */
-  readonly #since: number;
+  readonly since: number;
   /** The writes up to this counter have no mark: they predate this object, or every region has them. */
   #unmarked: number;
 
   constructor(since: number) {
-    this.#since = since;
+    this.since = since;
     this.#unmarked = since;
   }
 
@@ -40,7 +40,7 @@ export class OwnWrites {
    * that their sum stays right.
    */
   copy(): OwnWrites {
-    const copy = new OwnWrites(this.#since);
+    const copy = new OwnWrites(this.since);
     copy.#marks = this.#marks.map((mark) => ({ ...mark, items: mark.items / 2 }));
     copy.#unmarked = this.#unmarked;
     return copy;
@@ -85,7 +85,7 @@ export class OwnWrites {
    * infinite if it predates this object.
    */
   ageAfter(acknowledged: number, nowMs: number): number {
-    if (acknowledged < this.#since) return Number.POSITIVE_INFINITY;
+    if (acknowledged < this.since) return Number.POSITIVE_INFINITY;
     const mark = this.#marks[this.#positionAfter(acknowledged)];
     return mark === undefined ? 0 : Math.max(0, nowMs - mark.atMs);
   }

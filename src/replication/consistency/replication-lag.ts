@@ -59,12 +59,12 @@ export class ReplicationLag {
 
   /** Registers a partition that has opened with `count` local writes. See OpenedListener for `parent`. */
   opened(partition: PartitionNumber, count: number, parent: PartitionNumber | undefined): void {
-    const own = parent === undefined ? undefined : this.#own.get(parent)?.copy();
-    this.#own.set(partition, own ?? new OwnWrites(count));
+    const own = (parent === undefined ? undefined : this.#own.get(parent)?.copy()) ?? new OwnWrites(count);
+    this.#own.set(partition, own);
     const { runtime, self, table } = this.#options;
     const opened = table.get(partition);
     if (opened === undefined) return;
-    this.#earlier.set(partition, new EarlierWrites(runtime, self, opened));
+    this.#earlier.set(partition, new EarlierWrites(runtime, opened, { origin: self, n: own.since }));
     this.#markedItems.set(opened, opened.ownItemWrites);
   }
 
@@ -119,19 +119,21 @@ export class ReplicationLag {
     if (confirmed >= written) return [];
     const runs: { entries: number; operations: number; ms: number }[] = [];
     const nowMs = this.#options.nowMs();
-    let earlier = written - confirmed;
-    this.#own.get(partition)?.each(confirmed, written, (atMs, entries, operations) => {
-      const [last, ms] = [runs.at(-1), nowMs - atMs];
-      earlier -= entries;
-      if (last !== undefined && ms >= (1 - RUN_BLUR) * last.ms) {
-        last.entries += entries;
-        last.operations += operations;
-      } else runs.push({ entries, operations, ms });
-    });
-    if (earlier === 0) return runs;
-    // Only the log knows the items of the entries from before the restart, so each counts as one.
-    const ms = this.#earlier.get(partition)?.leastAgeMs(confirmed + 1) ?? 0;
-    return [{ entries: earlier, operations: earlier, ms }, ...runs];
+    const earlier = this.#earlier.get(partition);
+    let unknown = written - confirmed;
+    for (const writes of [earlier?.after(confirmed), this.#own.get(partition)])
+      writes?.each(confirmed, written, (atMs, entries, operations) => {
+        const [last, ms] = [runs.at(-1), nowMs - atMs];
+        unknown -= entries;
+        if (last !== undefined && ms >= (1 - RUN_BLUR) * last.ms) {
+          last.entries += entries;
+          last.operations += operations;
+        } else runs.push({ entries, operations, ms });
+      });
+    if (unknown === 0) return runs;
+    // An entry that is trimmed or not yet read counts as one write.
+    const ms = Math.max(nowMs - (earlier?.openedAtMs ?? nowMs), runs[0]?.ms ?? 0);
+    return [{ entries: unknown, operations: unknown, ms }, ...runs];
   }
 
   /** Forgets the ages of the writes that all of `origins` have. */
@@ -141,6 +143,7 @@ export class ReplicationLag {
       if (origin !== this.#options.self) least = Math.min(least, this.acknowledged(partition, origin));
     }
     this.#own.get(partition)?.prune(least);
+    this.#earlier.get(partition)?.prune(least);
   }
 
   /** The age of the oldest write that `origin` lacks: 0 if it lacks none, infinite if the age is unknown. */
@@ -181,7 +184,9 @@ export class ReplicationLag {
     assert(own !== undefined, 'partitions are known before they are written to');
     const heard = this.#heard(partition, origin, self);
     const ms = own.ageAfter(heard, nowMs());
-    return Number.isFinite(ms) ? ms : (this.#earlier.get(partition)?.ageMs(heard + 1) ?? ms);
+    if (Number.isFinite(ms)) return ms;
+    // The age is 0 while the scan of the log has not reached that write.
+    return this.#earlier.get(partition)?.after(heard)?.ageAfter(heard, nowMs()) || ms;
   }
 
   /** The maximum of `waitMs` over all partitions. */
