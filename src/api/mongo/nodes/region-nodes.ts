@@ -143,7 +143,7 @@ export class RegionNodes {
   /** Sends the message to each address, and returns the answers that arrive within `waitMs`. */
   async ask<Answer>(
     message: NodeMessage,
-    addresses = this.others,
+    addresses: readonly string[] = this.others,
     waitMs = ANSWER_WAIT_MS,
   ): Promise<Answer[]> {
     const answers: Answer[] = [];

@@ -108,12 +108,15 @@ export class Watermarks {
     await waitUntil(runtime, isOver, { pollMs: POLL_MS });
   }
 
-  /** Answers another region. It has waited for the positions of a watermark already. */
+  /**
+   * Answers another region. It has waited for the positions of a watermark already. A node has an API for each
+   * shard that it leads, and another of them may serve its clients, so messages also go to this node.
+   */
   async receive(message: WatermarkMessage): Promise<void> {
     const { clock, nodes } = this.#options;
     if (message.kind === 'watermark') {
       this.note(message);
-      await nodes.ask({ ...message, kind: 'watermark' });
+      await nodes.ask({ ...message, kind: 'watermark' }, nodes.all);
     } else if (clock.isPlausible(message.time)) {
       clock.observe(message.time);
       this.#shown = Math.max(this.#shown, message.time);
@@ -161,13 +164,13 @@ export class Watermarks {
     const { engine, forwarder, catalog, nodes, onFault } = this.#options;
     if (forwarder === undefined) return;
     const [wanted, own] = [this.#shown, this.floor(this.#shown)];
-    const { others } = nodes;
-    const floors = await nodes.ask<HybridTime>({ kind: 'floor', time: wanted }, others);
+    const { all } = nodes;
+    const floors = await nodes.ask<HybridTime>({ kind: 'floor', time: wanted }, all);
     const time = Math.min(own, ...floors);
     const collections = catalog.list();
     const positions = await forwarder.positionsOf(collections.map(({ path }) => ({ path })));
     const partitionCount = collections.reduce((sum, { record }) => sum + record.partitions.length, 0);
-    if (floors.length < others.length || positions.length !== partitionCount) return this.#sendIn(RETRY_MS);
+    if (floors.length < all.length || positions.length !== partitionCount) return this.#sendIn(RETRY_MS);
     if (time < wanted) this.#sendIn(INTERVAL_MS);
     const tokens = new Map(positions.map((one) => [nameOf(one), one.sessionToken]));
     for (const region of servingRegions(engine.account))
