@@ -45,6 +45,13 @@ const cluster = (title, ...argv) => ({ title, argv: ['sh', 'conformance/cluster/
 /** @type {(...names: string[]) => string[]} */
 const clusterFiles = (...names) => names.map((name) => `cluster/${name}`);
 
+/** @type {(setUps: string) => Stage} */
+const outages = (setUps) => ({
+  ...cluster(`the table of outages for ${setUps}, which needs root`, ...clusterFiles('outages')),
+  env: { OUTAGES: setUps },
+  isVerbose: true,
+});
+
 /** @type {(title: string, flag: string, release: string) => Stage} */
 const upgrade = (title, flag, release) => ({
   ...cluster(`${title} from ${release}`, flag),
@@ -155,10 +162,8 @@ export const PARTS = {
     ...clusterFiles('hung-primary'),
   ),
   'cluster-service': cluster('object storage, and az', ...clusterFiles('objects', 'service')),
-  'cluster-outages': {
-    ...cluster('the table of outages, which needs root and mongod', ...clusterFiles('outages')),
-    isVerbose: true,
-  },
+  'cluster-outages': outages('cluster-up mongod'),
+  'cluster-outages-haproxy': outages('haproxy'),
   'cluster-manual': cluster(
     'the documented set-up, which needs root',
     ...clusterFiles('documented', 'haproxy'),
