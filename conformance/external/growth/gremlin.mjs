@@ -3,8 +3,8 @@ import { connect, createGraph } from '../../harness/gremlin.mjs';
 
 const BATCH = 100;
 
-export async function open({ port, apis }, size) {
-  const container = await createGraph(`http://127.0.0.1:${port}`, `g${size}`, '/pk');
+export async function open({ regions, apis }, size) {
+  const container = await createGraph(regions[0].endpoint, `g${size}`, '/pk');
   // A time to live switches off the cache of hops, which would hide what a traversal reads.
   await container.replace({ ...(await container.read()).resource, defaultTtl: -1 });
   const client = connect(apis.gremlin, `g${size}`);
