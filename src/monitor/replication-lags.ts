@@ -86,8 +86,8 @@ export class ReplicationLags {
   }
 
   /**
-   * How many writes of `writer` a region lacks that holds `ranges`, in those ranges. Undefined if `writer` has
-   * never reported its progress.
+   * How many writes of `writer` a region lacks that holds `ranges`, in those ranges. Undefined if `writer`
+   * has never reported its progress.
    */
   lacking(state: AccountState, writer: RegionRecord, ranges: readonly RangeProgress[]): number | undefined {
     const held = new Map(ranges.map((one) => [rangeKey(one), one]));

@@ -1,15 +1,7 @@
 import type { Dot, Origin, VersionVector } from '../causality/index.ts';
 import type { Lsn, PartitionNumber } from '../log/index.ts';
+import type { LoggedWrite } from './history/logged-writes.ts';
 import type { PreparedParts } from './state/prepared-parts.ts';
-
-/** One log entry of a known origin. */
-export interface LoggedWrite {
-  readonly n: number;
-  /** Its timestamp, as Unix time. */
-  readonly atMs: number;
-  /** How many items of the partition it puts or deletes. */
-  readonly items: number;
-}
 
 /** Replication's interface to a physical partition: a durable sequence of entries with a version vector. */
 export interface ReplicatedPartition {

@@ -1,7 +1,6 @@
 import { expect } from 'vitest';
 import { assert } from '../../src/base/index.ts';
-import { type Origin, VersionVector } from '../../src/causality/index.ts';
-import { loggedWrites } from '../../src/partition/history/logged-writes.ts';
+import { type Origin, unixMs, VersionVector } from '../../src/causality/index.ts';
 import {
   encodeEntry,
   type PartitionTable,
@@ -93,12 +92,10 @@ class ArrayPartition implements ReplicatedPartition {
     return entries;
   }
 
-  holds(): boolean {
-    return true;
-  }
-
-  writesAfter(dot) {
-    return loggedWrites(this, this.head, dot);
+  /** Its entries have no items. */
+  async *writesAfter({ origin, n }) {
+    for (const { dot, time } of this.durable.slice(this.head - 1).map(peekEntry))
+      if (dot.origin === origin && dot.n > n) yield { n: dot.n, atMs: unixMs(time), items: 0 };
   }
 
   write(bodyBytes: number): Promise<void> {

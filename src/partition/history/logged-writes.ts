@@ -2,11 +2,24 @@ import { type Dot, unixMs, VersionVector } from '../../causality/index.ts';
 import type { Lsn } from '../../log/index.ts';
 import { decodeEntry, peekDot, peekEntry } from '../codec/entry.ts';
 import type { ItemKey } from '../codec/item-key.ts';
-import type { LoggedWrite, ReplicatedPartition } from '../replicated-partition.ts';
 
 const READ_BYTES = 256 * 1024;
 
-interface Source extends Pick<ReplicatedPartition, 'vector' | 'coveredLsn' | 'tail' | 'read'> {
+/** One log entry of a known origin. */
+export interface LoggedWrite {
+  readonly n: number;
+  /** Its timestamp, as Unix time. */
+  readonly atMs: number;
+  /** How many items of the partition it puts or deletes. */
+  readonly items: number;
+}
+
+/** See ReplicatedPartition. */
+interface Source {
+  readonly vector: VersionVector;
+  tail(): Lsn;
+  coveredLsn(vector: VersionVector): Lsn;
+  read(fromLsn: Lsn, bytesMax: number): Promise<Uint8Array[]>;
   /** False for the items of an inherited entry that a split gave to another partition. */
   holds(key: ItemKey): boolean;
 }

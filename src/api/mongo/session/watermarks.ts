@@ -109,8 +109,8 @@ export class Watermarks {
   }
 
   /**
-   * Answers another region. It has waited for the positions of a watermark already. A node has an API for each
-   * shard that it leads, and another of them may serve its clients, so messages also go to this node.
+   * Answers another region. It has waited for the positions of a watermark already. A node has an API for
+   * each shard that it leads, and another of them may serve its clients, so messages also go to this node.
    */
   async receive(message: WatermarkMessage): Promise<void> {
     const { clock, nodes } = this.#options;
