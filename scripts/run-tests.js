@@ -67,5 +67,5 @@ async function runAll({ budgetSeconds, stages }) {
 }
 
 if (name === 'full' && parts.join() === '--list')
-  for (const [part, { title }] of Object.entries(PARTS)) console.log(`${part.padEnd(22)}${title}`);
+  for (const [part, { title }] of Object.entries(PARTS)) console.log(`${part.padEnd(24)} ${title}`);
 else await runAll(chosenRun());
