@@ -61,12 +61,11 @@ export async function trapReconnectingDriver(settings) {
   Object.assign(state, { refusalsLeft: 2, isArmed: true });
   for (const client of state.clients) client.destroy();
   await expect.poll(() => state.held).toBeDefined();
-  const closed = new Promise((resolve) => state.held.client.once('close', resolve));
   return {
     ...state.held,
     /** What becomes of the program once the held connection has closed. */
     async outcome() {
-      await closed;
+      await expect.poll(() => state.held.client.closed, { message: 'the held connection closes' }).toBe(true);
       // The first line may be from before the close.
       await outcome();
       return outcome();
