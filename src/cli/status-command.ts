@@ -64,7 +64,8 @@ export async function status(argv: readonly string[], terminal: Terminal): Promi
         }),
       );
     else {
-      terminal.out(ready.status === 200 ? 'ready' : `not ready: ${JSON.stringify(ready.body)}`);
+      const { reason = `HTTP ${ready.status}` } = Object(ready.body);
+      terminal.out(ready.status === 200 ? 'ready' : printable(`not ready: ${reason}`));
       for (const line of describeReplication(topology.regions, linesOf(replication))) terminal.out(line);
       for (const { from, to } of brokenLinks) terminal.out(`The link from ${from} to ${to} is down.`);
       terminal.out(section('Regions', describeList(regions)));

@@ -71,8 +71,10 @@ export async function estimateRisk(
   );
   const lag = lost && ranges && observer.lags.lacking(state, lost, ranges);
   // A coordinator that took over after the loss has never read the lost region.
-  const writes = lag ?? exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
-  const windowMs = exposure === undefined ? null : Math.max(...exposure.map((one) => one.windowMs));
+  const writes = lag?.operations ?? exposure?.reduce((sum, one) => sum + one.writes, 0) ?? 0;
+  // Since a restart no region may have been linked to the lost one. No missing write is older than the lag.
+  const oldestMs = lag?.operations ? lag.ms : null;
+  const windowMs = exposure === undefined ? oldestMs : Math.max(...exposure.map((one) => one.windowMs));
   const positions = successorStatus?.partitions.map((one) => [
     `${one.container} ${one.pkRangeId}`,
     entriesOf(origin, one),

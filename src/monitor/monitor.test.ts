@@ -170,7 +170,52 @@ test('the lag of a region that was taken offline keeps growing', async () => {
   await world.until(world.changes.takeOffline('B'));
   await write(4);
   await world.run(20_000);
-  expect(world.lags.update(monitor.state, [])).toMatchObject([{ region: 'B', peer: 'A', operations: 7 }]);
+  expect(world.lags.update(monitor.state, [])).toMatchObject([
+    { region: 'A', peer: 'B', operations: 0 },
+    { region: 'B', peer: 'A', operations: 7 },
+  ]);
+});
+
+test("an offline region's writes are lag until they arrive, also if their range splits", async () => {
+  const { world, write, monitor } = await open();
+  const lagOfB = () =>
+    world.lags.update(monitor.state, [world.region('B').metrics()]).find(({ region }) => region === 'B');
+  await write(2);
+  await world.run(2000);
+  world.isolate('B');
+  await write(7);
+  await world.run(12_000);
+  const beforeSplit = world.region('A').metrics();
+  world.crash('A');
+  await world.until(world.changes.takeOffline('A'));
+  world.heal();
+  await world.run(20_000);
+  expect(lagOfB()).toMatchObject({ operations: 7, ms: expect.toSatisfy((ms) => ms >= 32_000) });
+  const { rid } = Object.values(monitor.state.containers).find((one) => one.definition.id === PATH.container);
+  await world.until(world.directory.execute({ kind: 'beginSplit', containerRid: rid, rangeId: '0' }));
+  await world.run(60_000);
+  expect(monitor.state.containers[rid].partitions).toHaveLength(2);
+  expect(lagOfB()).toMatchObject({ operations: 7 });
+  await world.start('A');
+  await world.run(20_000);
+  expect(lagOfB()).toMatchObject({ operations: 0, ms: 0 });
+  world.lags.update(monitor.state, [beforeSplit]);
+  expect(lagOfB()).toMatchObject({ operations: 0, ms: 0 });
+});
+
+test("a failover after a restart has the age of the successor's lag as its time", async () => {
+  const { world, write, monitor } = await open({ reportsFailovers: true });
+  await world.run(2000);
+  world.isolate('B');
+  await write(7);
+  await world.run(12_000);
+  world.crash('A');
+  world.crash('B');
+  await world.start('B');
+  await world.until(world.changes.takeOffline('A'));
+  expect(monitor.state.failovers).toMatchObject([
+    { writes: 7, windowMs: expect.toSatisfy((ms) => ms >= 12_000 && ms < 60_000) },
+  ]);
 });
 
 test('notifications wait for a failing webhook, survive a restart, and arrive in order', async () => {

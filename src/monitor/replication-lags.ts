@@ -4,7 +4,13 @@
  * Neither end of a broken link knows that figure. The receiver has not heard of the writes, and the writer
  * cannot tell a lost write from a lost confirmation. The monitor reaches both, so it compares their vectors.
  */
-import { type AccountState, isProbeContainer, type RegionRecord, servingRegions } from '../account/index.ts';
+import {
+  type AccountState,
+  type ContainerRecord,
+  isProbeContainer,
+  type RegionRecord,
+  servingRegions,
+} from '../account/index.ts';
 import type { Runtime } from '../runtime/index.ts';
 
 export interface Lag {
@@ -60,22 +66,21 @@ export class ReplicationLags {
     this.#runtime = runtime;
   }
 
-  /** The lag of each serving or offline region, given the readings of those that answer now. */
+  /** The lags among the serving and offline regions, given the readings of those that answer now. */
   update(state: AccountState, readings: readonly ProgressReading[]): PairLag[] {
     for (const reading of readings) this.#readings.set(reading.region, reading);
-    const writers = servingRegions(state);
-    const regions = [...writers, ...state.regions.filter(({ phase }) => phase === 'offline')];
+    const regions = [...servingRegions(state), ...state.regions.filter(({ phase }) => phase === 'offline')];
     // A region that joins starts from another's copy, so its last reading is void.
     for (const name of this.#readings.keys())
       if (!regions.some((one) => one.name === name)) this.#readings.delete(name);
     const backlogs = new Map(
-      writers.map(({ name }) => [name, this.#readings.get(name)?.progress?.filter((one) => one.unconfirmed)]),
+      regions.map(({ name }) => [name, this.#readings.get(name)?.progress?.filter((one) => one.unconfirmed)]),
     );
     const isAnyBehind = backlogs.values().some((ranges) => (ranges?.length ?? 0) > 0);
     return regions.flatMap(({ name: region }) => {
       const reading = this.#readings.get(region);
       const held = new Map(isAnyBehind ? reading?.progress?.map((one) => [rangeKey(one), one]) : []);
-      return writers.flatMap(({ name: peer, origin }): PairLag | [] => {
+      return regions.flatMap(({ name: peer, origin }): PairLag | [] => {
         if (peer === region) return [];
         const backlog = backlogs.get(peer);
         if (backlog !== undefined) return { region, peer, ...this.#behind(state, origin, backlog, held) };
@@ -86,13 +91,13 @@ export class ReplicationLags {
   }
 
   /**
-   * How many writes of `writer` a region lacks that holds `ranges`, in those ranges. Undefined if `writer`
+   * The writes of `writer` that a region lacks that holds `ranges`, in those ranges. Undefined if `writer`
    * has never reported its progress.
    */
-  lacking(state: AccountState, writer: RegionRecord, ranges: readonly RangeProgress[]): number | undefined {
+  lacking(state: AccountState, writer: RegionRecord, ranges: readonly RangeProgress[]): Lag | undefined {
     const held = new Map(ranges.map((one) => [rangeKey(one), one]));
     const backlog = this.#readings.get(writer.name)?.progress?.filter((one) => held.has(rangeKey(one)));
-    return backlog && this.#behind(state, writer.origin, backlog, held).operations;
+    return backlog && this.#behind(state, writer.origin, backlog, held);
   }
 
   #behind(
@@ -109,8 +114,10 @@ export class ReplicationLags {
       const { unconfirmed = [] } = range;
       const container = state.containers[range.container];
       const sinceMs = nowMs - this.#readAtMs.getOrInsert(unconfirmed, nowMs);
-      const { operations, ms } = newest(unconfirmed, countIn(range) - countIn(held.get(rangeKey(range))));
-      if (operations === 0 || container === undefined) continue;
+      if (container === undefined) continue;
+      const counts = holdersOf(range, container, held).map(countIn);
+      const { operations, ms } = newest(unconfirmed, countIn(range) - Math.min(...counts));
+      if (operations === 0) continue;
       const lag = { operations: whole(operations), ms: Math.round(ms + sinceMs) };
       sum.ranges.set(rangeKey(range), lag);
       if (isProbeContainer(container)) continue;
@@ -119,6 +126,18 @@ export class ReplicationLags {
     }
     return { ...sum, operations: whole(sum.operations) };
   }
+}
+
+/** A silent writer's last reading may name a range that has split since. The children inherit its vector. */
+function holdersOf(
+  range: RangeProgress,
+  { partitions }: ContainerRecord,
+  held: ReadonlyMap<string, RangeProgress>,
+): (RangeProgress | undefined)[] {
+  const same = held.get(rangeKey(range));
+  const children = same ? [] : partitions.filter(({ parents }) => parents.includes(range.pkRangeId));
+  if (children.length === 0) return [same];
+  return children.map(({ id }) => held.get(rangeKey({ container: range.container, pkRangeId: id })));
 }
 
 /** Rounds a sum of shares, but never to none. */

@@ -196,7 +196,7 @@ describe('orrery status', () => {
     answers['GET /readyz'] = { status: 503, body: { reason: 'recovering' } };
     answers['GET /replication'] = { status: 200, body: [] };
     const result = await run(status, ['--management', management]);
-    expect(result).toEqual({ code: 1, out: ['not ready: {"reason":"recovering"}', ...sections], err: [] });
+    expect(result).toEqual({ code: 1, out: ['not ready: recovering', ...sections], err: [] });
   });
 
   test('an unreachable server gives one line of error', async () => {
