@@ -26,7 +26,8 @@ export function buildBase(folder) {
   const buildah = (...argv) => run(...buildahIn(folder), ...argv).trim();
   if (buildah('images', '--format={{.Name}}').includes(BASE)) return;
   const root = join(folder, 'debian');
-  run('debootstrap', '--variant=minbase', 'bookworm', root);
+  // Node.js links to libatomic, which the official image has too.
+  run('debootstrap', '--variant=minbase', '--include=libatomic1', 'bookworm', root);
   rmSync(join(root, 'var/cache/apt'), { recursive: true });
   rmSync(join(root, 'var/lib/apt/lists'), { recursive: true });
   cpSync(process.execPath, join(root, 'usr/local/bin/node'));
