@@ -83,6 +83,7 @@ export {
 export {
   beforeCopying,
   isMemoryTight,
+  isSmallBudget,
   type MemoryBudget,
   memoryCap,
   PROCESS_BASE_BYTES,

@@ -95,5 +95,10 @@ export function beforeCopying(bytes: number): void {
 
 /** Whether work that may take a few hundred megabytes at once must wait for other such work. */
 export function isMemoryTight({ budget, isUnderPressure } = processMemory): boolean {
-  return isUnderPressure || (budget !== undefined && budget.bytes / budget.processes < 1024 * MIB);
+  return isUnderPressure || (budget !== undefined && isSmallBudget(budget.bytes / budget.processes));
+}
+
+/** Whether a process with this budget spends CPU to save memory. */
+export function isSmallBudget(bytes: number): boolean {
+  return bytes < 1024 * MIB;
 }

@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module';
-import { helpFor, useUtc } from '../config/index.ts';
+import { isSmallBudget } from '../base/index.ts';
+import { environment, helpFor, readMemory, returnFreedBuffers, useUtc } from '../config/index.ts';
 import { messageOf, type Terminal } from './terminal.ts';
 
 const terminal: Terminal = {
@@ -9,6 +10,15 @@ const terminal: Terminal = {
 
 // Stored procedures take their time zone from the process, and must give the same results on every host.
 useUtc();
+
+const isServer = /^(supervised-)?(start|emulator|node)$/.test(process.argv[2] ?? '');
+
+// The allocator reads its variables only when a process starts.
+if (isServer) {
+  const bytes = readMemory(process.argv.slice(3), environment()) ?? (process.constrainedMemory() || Infinity);
+  if (isSmallBudget(bytes) && returnFreedBuffers())
+    createRequire(import.meta.url)('./server-launcher.cjs').restartWithFlags(process, true);
+}
 
 // A closed terminal or pipe must not end a server.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
@@ -64,12 +74,10 @@ async function run(words: readonly string[]): Promise<number> {
   return 2;
 }
 
-/** A server must stop even if nobody reads its log. */
-const SERVERS = /^(supervised-)?(start|emulator|node)$/;
-
 /** `process.exit` would drop what a slow reader of a pipe has not taken yet. */
 async function exit(code: number): Promise<void> {
-  if (!SERVERS.test(process.argv[2] ?? ''))
+  // A server must stop even if nobody reads its log.
+  if (!isServer)
     for (const stream of [process.stdout, process.stderr])
       await new Promise((resolve) => stream.write('', resolve));
   process.exit(code);

@@ -54,14 +54,14 @@ function supervise(argv: readonly string[]): void {
 }
 
 /**
- * Starts this process again with the flags that its caller has not set. It keeps its id, which service
- * managers and fault tests signal. Windows cannot do that, and an IPC channel would close.
+ * Starts this process again with the flags that its caller has not set, and with its variables. It keeps its
+ * id, which service managers and fault tests signal. Windows cannot do that, and an IPC channel would close.
  */
-function restartWithFlags(self: NodeJS.Process): void {
+function restartWithFlags(self: NodeJS.Process, hasNewVariables = false): void {
   const given = `${self.execArgv.join(' ')} ${self.env.NODE_OPTIONS}`.replaceAll('_', '-');
   const missing = V8_FLAGS.filter((flag) => !given.includes(flag.replace(/=.*/, '')));
   if (
-    missing.length === 0 ||
+    (missing.length === 0 && !hasNewVariables) ||
     self.send !== undefined ||
     self.platform === 'win32' ||
     Object.hasOwn(self, 'permission')

@@ -9,3 +9,13 @@ export function environment(): Environment {
 export function useUtc(): void {
   process.env.TZ = 'UTC';
 }
+
+/**
+ * Makes glibc give each freed buffer of 128 KiB or more back to the system, in the processes that start from
+ * now on (decision 201). Returns whether that is a change.
+ */
+export function returnFreedBuffers(): boolean {
+  if (process.platform !== 'linux' || process.env.MALLOC_MMAP_THRESHOLD_ !== undefined) return false;
+  process.env.MALLOC_MMAP_THRESHOLD_ = String(128 * 1024);
+  return true;
+}

@@ -31,7 +31,7 @@ export {
 } from './control-options.ts';
 export { COPY_OPTIONS, DATA_OPTIONS, EXPORT_OPTIONS, IMPORT_OPTIONS, QUERY_OPTIONS } from './data-options.ts';
 export { type EmulatorOptions, readEmulatorOptions } from './emulator-options.ts';
-export { environment, useUtc } from './environment.ts';
+export { environment, returnFreedBuffers, useUtc } from './environment.ts';
 export { type Environment, readFlags } from './flags.ts';
 export { helpFor } from './help.ts';
 export { endpointUrl, MANAGEMENT_OFFSET, managementUrl } from './management-url.ts';
@@ -40,5 +40,5 @@ export { misspelledVariables } from './misspelled-variables.ts';
 export { isObjectUrl, objectVariablesOf, readObjectLocation } from './object-location.ts';
 export { flagOf, type OptionTable, type Values } from './option.ts';
 export { CLIENT_OPTIONS, EXPLAIN_OPTIONS, OPTIONS, WELL_KNOWN_KEY } from './options.ts';
-export { type CertificateFiles, readOptions, type StartOptions } from './start-options.ts';
+export { type CertificateFiles, readMemory, readOptions, type StartOptions } from './start-options.ts';
 export { readTelemetryOptions } from './telemetry-options.ts';

@@ -230,6 +230,11 @@ function readSizes(
 }
 
 /** Units are powers of 1,024, and a number alone counts bytes. */
+/** `--memory` alone, from the command line of any server. Undefined also if it is malformed. */
+export function readMemory(argv: readonly string[], env: Environment): number | undefined {
+  return readSize('--memory', readFlags({ memory: OPTIONS.memory }, argv, env).values.memory, []);
+}
+
 function readSize(flag: string, text: string | undefined, problems: string[]): number | undefined {
   if (text === undefined) return undefined;
   const [, amount, unit = 'B'] = /^(\d+(?:\.\d+)?) ?(?:([KMGT])I?)?B?$/.exec(text.toUpperCase()) ?? [];

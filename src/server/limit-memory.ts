@@ -1,6 +1,6 @@
 import type { AccountState } from '../account/index.ts';
-import type { Logger } from '../base/index.ts';
-import { chooseMemoryBudget, type StartOptions } from '../config/index.ts';
+import { isMemoryTight, type Logger } from '../base/index.ts';
+import { chooseMemoryBudget, returnFreedBuffers, type StartOptions } from '../config/index.ts';
 import { containerMemoryLimit, guardMemory } from '../runtime/index.ts';
 
 /** Divides the server's memory budget among the default account's regions, before they open. */
@@ -15,4 +15,5 @@ export function limitMemory(
     containerBytes: containerMemoryLimit(),
   };
   guardMemory(chooseMemoryBudget(settings, layout, logger.warn));
+  if (layout.hasChildren && isMemoryTight()) returnFreedBuffers();
 }

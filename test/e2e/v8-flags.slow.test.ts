@@ -50,3 +50,22 @@ onLinux('the parent that Windows needs gives its server the flags, and stops it'
   expect(server.children().map(hasFlags)).toEqual([true]);
   expect(await server.stop()).toMatchObject({ code: 0 });
 });
+
+const returnsBuffers = (pid) =>
+  readFileSync(`/proc/${pid}/environ`, 'utf8').includes('MALLOC_MMAP_THRESHOLD_=');
+
+onLinux.each([
+  { flags: ['--regions', 'A', '--memory', '512MB'], env: {}, expected: [true] },
+  { flags: ['--regions', 'A'], env: { ORRERY_MEMORY: '512MB' }, expected: [true] },
+  { flags: ['--regions', 'A', '--memory=4GB'], env: {}, expected: [false] },
+  { flags: ['--regions', 'A', '--memory=1GB', '--isolation=process'], env: {}, expected: [false, true] },
+])(
+  'only a process with a small budget returns freed buffers: $flags $env',
+  async ({ flags, env, expected }) => {
+    const server = new ServerProcess(['--port', '0', '--data', `${own.data}/data`, ...flags], env);
+    own.running.push(server);
+    await server.firstLine();
+    expect([server.pid, ...server.children()].map(returnsBuffers)).toEqual(expected);
+    expect(await server.stop()).toMatchObject({ code: 0 });
+  },
+);
