@@ -16,7 +16,7 @@ cd "$(dirname "$0")/.."
 if [ "$1" = --short ]; then export CLUSTER_SHORT=1; shift; fi
 if [ "$1" = --outages ]; then shift; export OUTAGES="$*"; set -- cluster/outages.test.ts; fi
 # The namespace has no way to Maven's repository.
-case "${VITEST_COMMAND-} $*" in list*) ;; *outages.test.ts*) node external/cassandra-java/run.mjs --install ;; esac
+case "${VITEST_COMMAND-} $*" in list*) ;; *cluster/outages*) node external/cassandra-java/run.mjs --install ;; esac
 folder=cluster
 if [ "$1" = conformance ]; then folder=cluster/suites; shift; fi
 set -- node_modules/.bin/vitest "${VITEST_COMMAND:-run}" --config "$folder/vitest.config.ts" "$@"
