@@ -9,6 +9,8 @@ const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const BUILDS = join(ROOT, '.releases');
 
 const run = (cwd, program, ...argv) => promisify(execFile)(program, argv, { cwd });
+/** @param {string} folder */
+const isBuilt = (folder) => existsSync(join(folder, 'dist/cli/launch.cjs'));
 
 /**
  * The folder of another build. `name` is a built checkout, or a commit of this repository, which is built once.
@@ -18,7 +20,7 @@ const run = (cwd, program, ...argv) => promisify(execFile)(program, argv, { cwd 
  */
 export async function builtCheckout(name) {
   const given = resolve(process.env.INIT_CWD ?? '.', name);
-  if (existsSync(join(given, 'dist/cli/launch.cjs'))) return given;
+  if (isBuilt(given)) return given;
   if (existsSync(given)) throw new Error(`${given} is not a built checkout: run npm ci there`);
   const { stdout } = await run(
     ROOT,
@@ -32,10 +34,10 @@ export async function builtCheckout(name) {
   });
   const commit = stdout.trim();
   const folder = join(BUILDS, commit.slice(0, 8));
-  if (existsSync(folder)) return folder;
+  if (isBuilt(folder)) return folder;
   console.error(`Building ${name} in ${folder}`);
   const unfinished = `${folder}.building`;
-  rmSync(unfinished, { recursive: true, force: true });
+  for (const remnant of [folder, unfinished]) rmSync(remnant, { recursive: true, force: true });
   mkdirSync(unfinished, { recursive: true });
   await run(unfinished, 'git', 'clone', '--quiet', '--no-checkout', ROOT, '.');
   await run(unfinished, 'git', 'checkout', '--quiet', commit);
