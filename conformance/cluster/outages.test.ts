@@ -72,6 +72,7 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
   let setUp: Awaited<ReturnType<typeof startLocalSetUp>>;
   let load: ReturnType<typeof commandsOf>;
   let passed = 0;
+  let unfinished: string | undefined;
   if (events.length === 0) return test.skip('has none of these events');
 
   beforeAll(async () => {
@@ -88,7 +89,9 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
     for (const close of closers.reverse()) await close({ keepsFiles: passed < events.length });
   });
 
-  test.for(events)('%s', async (id) => {
+  test.for(events)('%s', async (id, { skip }) => {
+    skip(unfinished !== undefined, `${unfinished} has left the set-up in an unknown state`);
+    unfinished = id;
     const event = EVENTS[id];
     const recover = (needs) => (isMongod ? setUp.roles() : awaitHealth(setUp, needs));
     await recover(event);
@@ -106,6 +109,7 @@ describe.each(chosenOf(SET_UPS))('%s', (name) => {
       const lines = Object.entries(results[name][id]).map(([api, result]) => lineOf(api, result));
       process.stdout.write(`${name}, ${id}:\n${lines.join('')}`);
     }
+    unfinished = undefined;
     for (const [api, result] of isMongod ? [] : Object.entries(results[name][id])) {
       expect(result, api).toMatchObject({ lost: 0, doubled: 0 });
       // PostgreSQL itself pauses for longer than the Java driver waits.
