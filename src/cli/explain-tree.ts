@@ -105,7 +105,8 @@ function planBranch({
 }: PlanNode): Branch {
   const what = [operator, path, values].filter((part) => part !== undefined).join(' ');
   const { atLeast, atMost } = estimate;
-  const told = [`${atLeast === atMost ? atMost : `${atLeast} to ${atMost}`} entries expected`];
+  const expected = atLeast === atMost ? atMost : `${atLeast} to ${atMost}`;
+  const told = [`${expected} entries expected besides new writes`];
   if (read !== undefined) told.push(`${read.entries} read in ${read.ms.toFixed(2)} ms`);
   else if (operator === 'index') told.push('not read');
   if (!isExact) told.push('items must be loaded');
