@@ -46,6 +46,19 @@ test('$$USER_ROLES has the inherited roles too, in a view and in an update', asy
   expect(await db.collection('v').find().toArray()).toEqual([]);
 });
 
+test('a write that names its document has $$USER_ROLES, whichever node runs it', async () => {
+  const ann = await userWith('sent', 'ann', 'readWrite');
+  const isWriter = { $expr: { $in: ['readWrite', '$$USER_ROLES.role'] } };
+  const [_id, by] = [1, ['readWrite']];
+  // On a cluster, the collections are in several shards.
+  for (const own of ['w', 'x', 'y', 'z'].map((name) => ann.db().collection(name))) {
+    await own.insertOne({ _id });
+    await own.updateOne({ _id }, [{ $set: { by: '$$USER_ROLES.role' } }]);
+    expect(await own.findOneAndUpdate({ _id, ...isWriter }, { $set: { n: 1 } })).toEqual({ _id, by });
+    expect(await own.deleteOne({ _id, $nor: [isWriter] })).toMatchObject({ deletedCount: 0 });
+  }
+});
+
 test.each(['SCRAM-SHA-1', 'SCRAM-SHA-256'])(
   '%s needs the current password and database',
   async (authMechanism) => {

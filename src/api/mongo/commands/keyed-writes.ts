@@ -33,6 +33,8 @@ interface SentWrite extends Pick<Operation, 'retry' | 'decided'> {
   readonly elapsedMs: number;
   /** Whether another region has forwarded the command. */
   readonly isForwarded: boolean;
+  /** For `$$USER_ROLES`: the client's user, and the revision of the account that has its roles. */
+  readonly user: { readonly id: string; readonly revision: number } | undefined;
 }
 
 export type KeyedMessage = SentWrite | { readonly kind: 'kill'; readonly id: number };
@@ -60,7 +62,6 @@ interface KeyedWrite {
 
 /** The key of the whole reply in `Operation.completed`. No statement has this position. */
 const WHOLE = -1;
-const NO_CLIENT = { id: 0, host: '', peer: '' };
 
 /** The commands of `WRITE_COMMANDS`, whose keyed writes may travel. */
 export const TRAVELLING_COMMANDS: Commands = Object.fromEntries(
@@ -117,6 +118,7 @@ function messageOf(
   id: number,
 ): SentWrite | undefined {
   const { services, name, client, payload, retry, decided } = operation;
+  const { userId } = client;
   assert(payload !== undefined, 'a keyed write has come from the wire');
   // The query also tells the profiler and `$indexStats` how the statement finds its document.
   const query = unlessInvalid(() => queryOf(operation, field, new Fields(name, statement)));
@@ -131,6 +133,7 @@ function messageOf(
     time: services.clock.now,
     elapsedMs: services.runtime.monotonicMs() - operation.arrivedMs,
     isForwarded: client.region !== undefined,
+    user: userId === undefined ? undefined : { id: userId, revision: services.engine.account.revision },
   };
 }
 
@@ -179,18 +182,19 @@ export class KeyedWrites {
     this.#forOtherRegions = forOtherRegions;
   }
 
-  /** Undefined if this process has another definition of the collection. The sender then runs the write. */
+  /** Undefined if the collection or the roles may differ in this process. The sender then runs the write. */
   async answer(message: KeyedMessage): Promise<Answer | undefined> {
     if (message.kind === 'kill') return void this.#running.get(message.id)?.interruption.request();
-    const { id, payload, etag, retry, decided, time, elapsedMs, isForwarded } = message;
+    const { id, payload, etag, retry, decided, time, elapsedMs, isForwarded, user } = message;
     const services = isForwarded ? this.#forOtherRegions : this.#services;
     const reading = readCommandInTurns({ payload, isLegacy: false }, services);
     const operation = new Operation(
       services,
-      NO_CLIENT,
+      { id: 0, host: '', peer: '', userId: user?.id },
       reading instanceof Promise ? await reading : reading,
     );
     if (services.catalog.findAny(operation.namespace)?.record.etag !== etag) return undefined;
+    if (user !== undefined && user.revision !== services.engine.account.revision) return undefined;
     services.clock.observe(time);
     operation.retry = retry;
     operation.decided = decided;
