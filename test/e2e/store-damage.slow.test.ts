@@ -50,20 +50,20 @@ test.each([
 });
 
 test.each([
-  ['read', 503, (client: SqlClient) => client.read(DOCS, ID)],
-  ['patch', 503, increment],
-  ['list', 503, (client: SqlClient) => client.ask('GET', DOCS)],
-])(
-  'a %s that meets a bit flipped while the server runs gets %i and starts a rebuild',
-  async (_, status, ask) => {
-    const { server, client } = await startWithStoredItem();
-    flipInStore(storeDirectory(), String(BALANCE));
-    expect((await ask(client)).status).toBe(status);
-    await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
-    expect((await client.read(DOCS, ID)).json.balance).toBe(BALANCE);
-    expect(server.stderr).toContain('does not match its checksum');
-  },
-);
+  ['read', BALANCE, (client: SqlClient) => client.read(DOCS, ID)],
+  ['patch', BALANCE + 1, increment],
+  ['list', BALANCE, (client: SqlClient) => client.ask('GET', DOCS)],
+])('a %s that meets a bit flipped while the server runs gets no wrong value', async (_, balance, ask) => {
+  const { server, client } = await startWithStoredItem();
+  flipInStore(storeDirectory(), String(BALANCE));
+  // A request that finds the damage gets 503. If the start's scrub finds it first, the request is served.
+  const first = await ask(client);
+  expect([200, 503]).toContain(first.status);
+  await expect.poll(async () => (await client.read(DOCS, ID)).status, { timeout: 30_000 }).not.toBe(503);
+  const { json } = first.status === 200 ? first : await ask(client);
+  expect(json.Documents ?? [json]).toContainEqual(expect.objectContaining({ id: ID, balance }));
+  expect(server.stderr).toContain('does not match its checksum');
+});
 
 test('the scrubber finds damage at the start, and only its container is rebuilt', async () => {
   const first = await startWithStoredItem();
