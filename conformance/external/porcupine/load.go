@@ -26,6 +26,10 @@ const (
 	appliedPerStep = 10
 	// All clients contend for one key, which changes so often that Porcupine's search stays short.
 	appliedPerKey = 25
+	// A client beside the deciding region changes the key before a distant client learns its value. The global
+	// port stays in a distant region after a failover, so its clients win only while the near client rests.
+	appliedPerRest = 10
+	rest           = 300 * time.Millisecond
 )
 
 type port struct{ ContactPoint, Username, Password string }
@@ -106,6 +110,9 @@ func runClient(id int, at port, isFirst bool) (history []porcupine.Operation) {
 			}
 		}
 		history = append(history, porcupine.Operation{ClientId: id, Input: in, Call: call, Output: out, Return: end})
+		if out.isApplied && rand.IntN(appliedPerRest) == 0 {
+			time.Sleep(rest)
+		}
 	}
 	return history
 }
