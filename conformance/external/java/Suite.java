@@ -2,6 +2,7 @@ import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.UncheckedIOException;
+import java.time.Instant;
 import java.util.Objects;
 import java.util.concurrent.Callable;
 import java.util.concurrent.Executors;
@@ -20,13 +21,22 @@ final class Suite {
 
     /** Ends the process, which the client's threads would keep alive after a failure. */
     static void exitAfter(Scenario scenario) {
+        var main = Thread.currentThread();
+        var onTimeout = new Thread(() -> {
+            var late = new Throwable("The scenario was stopped here");
+            late.setStackTrace(main.getStackTrace());
+            late.printStackTrace();
+        });
+        Runtime.getRuntime().addShutdownHook(onTimeout);
+        int code = 0;
         try {
             scenario.run();
-            System.exit(0);
         } catch (Throwable failure) {
             failure.printStackTrace();
-            System.exit(1);
+            code = 1;
         }
+        Runtime.getRuntime().removeShutdownHook(onTimeout);
+        System.exit(code);
     }
 
     /** Has the harness change the server. */
@@ -44,7 +54,8 @@ final class Suite {
     }
 
     static void eventually(Supplier<Object> actual, Object expected) throws InterruptedException {
-        for (int tries = 0; tries < 300 && !expected.equals(actual.get()); tries++) Thread.sleep(200);
+        var deadline = Instant.now().plusSeconds(60);
+        while (!expected.equals(actual.get()) && Instant.now().isBefore(deadline)) Thread.sleep(200);
         check(actual.get(), expected);
     }
 
