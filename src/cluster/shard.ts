@@ -250,9 +250,11 @@ export class Shard {
     const { home, shared, policy, members, origin, number, witness } = this.#options;
     const mayClaim = (vacantMs: number) => {
       const nowMs = shared.runtime.monotonicMs();
+      const hasLeader = members.leaderOf(origin, number) !== undefined;
+      // A new primary answers polls before it takes commits, and a slow poll may not fail at all.
+      if (hasLeader && members.hasSwitchover()) return false;
       // After an outage of the log, the nodes' head starts begin anew.
-      const graceMs = members.leaderOf(origin, number) === undefined ? 0 : RESUME_GRACE_MS;
-      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs) - graceMs;
+      const reachedMs = nowMs - (this.#reachedSinceMs ?? nowMs) - (hasLeader ? RESUME_GRACE_MS : 0);
       if (nowMs < this.#yieldUntilMs || reachedMs < 0) return false;
       return policy.mayClaim(number, Math.min(vacantMs, reachedMs));
     };
@@ -393,8 +395,10 @@ export class Shard {
     return new LeaseWatch({
       runtime: shared.runtime,
       holdsLease: () => leadership.holdsLease(),
-      // A shutdown tells only some of its sessions that it is planned.
-      isSwitching: () => log.isSwitching === true || (log.isResuming === true && members.hasSwitchover()),
+      // A shutdown tells only some of its sessions that it is planned. The others fail, or only wait.
+      isSwitching: () =>
+        log.isSwitching === true ||
+        ((log.isResuming === true || !leadership.holdsLease()) && members.hasSwitchover()),
       isDeposed: () => members.leaderOf(origin, number)?.address !== address,
       isOutdated: () => account.state.revision < this.#options.account.state.revision,
       onChange: () => {

@@ -295,6 +295,50 @@ test.each([1, 2])('a long switchover fails no decided write and no MongoDB comma
   }),
 );
 
+// Each node leads one shard and follows the other. `stillMs` lets both see the last head of each log. The
+// slow node's calls do not fail. It reaches the next primary just before the other node, or long after it.
+const SLOW_CONNECTS = [
+  { stillMs: 700, connectMs: 3_300 },
+  { stillMs: 0, connectMs: 7_000 },
+].flatMap((times) => ['A1', 'A2'].map((slow) => ({ slow, ...times })));
+
+test.each(SLOW_CONNECTS)(
+  'a switchover keeps terms and connections although $slow needs $connectMs ms to connect',
+  ({ slow, stillMs, connectMs }) =>
+    play({ ...PAIR, shards: 2 }, async (cluster) => {
+      const [log, terms] = [cluster.logs.A, termsOf(cluster.logs.A)];
+      const apisAt = (node) => nodeOf(cluster, node).router.apis();
+      const before = { A1: apisAt('A1'), A2: apisAt('A2') };
+      const moved = new Set();
+      const step = (node) => apisAt(node) === before[node] || moved.add(node);
+      await during(cluster, ['A1', 'A2'], step, async () => {
+        log.loseQuorum();
+        await cluster.sleep(stillMs);
+        log.connecting.set(slow, cluster.sleep(connectMs));
+        await log.switchOver(3_200, { isPlanned: true });
+        log.connecting.set(otherOf(slow), cluster.sleep(500));
+        await cluster.sleep(7_000);
+      });
+      expect({ terms: termsOf(log), moved: [...moved] }).toEqual({ terms, moved: [] });
+    }),
+);
+
+test('a leader that cannot reach the next primary gives up its shard', () =>
+  play(ALONE, async (cluster) => {
+    const old = cluster.leader('A');
+    await cluster.logs.A.switchOver(3_200, { isPlanned: true });
+    cluster.logs.A.cut.add(old);
+    expect(await cluster.until(() => cluster.leader('A') === otherOf(old))).toBeLessThan(6_000);
+  }));
+
+test('a leader that dies in a switchover has a successor within a lease', () =>
+  play(ALONE, async (cluster) => {
+    const old = cluster.leader('A');
+    await cluster.logs.A.switchOver(3_200, { isPlanned: true });
+    cluster.crash(old);
+    expect(await cluster.until(() => cluster.leader('A') === otherOf(old))).toBeLessThan(2_000);
+  }));
+
 test('clients leave a region whose planned switchover does not end', () =>
   play(PAIR, async (cluster) => {
     void cluster.logs.A.switchOver(30_000, { isPlanned: true });

@@ -39,6 +39,8 @@ export class SimulatedEngine {
   onCall: ((machine: string) => void) | undefined;
   /** By machine: how much longer each response takes. */
   readonly lagMs = new Map<string, number>();
+  /** By machine: its requests start when this resolves, as while it is slow to connect. */
+  readonly connecting = new Map<string, Promise<void>>();
   /** The share of requests that arrive late or lose their response. */
   mishaps = 0;
   readonly counts = { fenced: 0, unknown: 0, undone: 0, purged: 0 };
@@ -145,6 +147,12 @@ export class SimulatedEngine {
   }
 
   #call<T>(machine: SimulatedMachine, name: string, kind: 'read' | 'write', effect: () => T): Promise<T> {
+    const connecting = this.connecting.get(machine.name);
+    const send = () => this.#send(machine, name, kind, effect);
+    return connecting?.then(send) ?? send();
+  }
+
+  #send<T>(machine: SimulatedMachine, name: string, kind: 'read' | 'write', effect: () => T): Promise<T> {
     this.onCall?.(machine.name);
     return new Promise((resolve, reject) => {
       const failAfter = (delayMs: number, reason: string) =>
