@@ -28,5 +28,7 @@ test('shortAsciiIn gives each text of many that share slots, and declines long a
   };
   const texts = ['', ...Array.from({ length: 5_000 }, (_, n) => n.toString(36))];
   expect([...texts, ...texts].map(read)).toEqual([...texts, ...texts]);
+  const lengths = Array.from({ length: 21 }, (_, length) => '\0\x7f\\"bcdefghijklmnopq'.slice(0, length));
+  expect(lengths.map(read)).toEqual(lengths);
   expect(['é', 'a'.repeat(21)].map(read)).toEqual([undefined, undefined]);
 });

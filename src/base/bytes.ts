@@ -85,10 +85,14 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 const RECENT_LENGTH_MAX = 20;
 /** Short texts by a hash of their bytes. Each replaces the earlier one in its slot. */
 const recentTexts = new Array<string>(1_024).fill('');
+/** An argument list of each length, with which `String.fromCharCode` is cheaper than `Buffer.toString`. */
+const codeLists = Array.from({ length: RECENT_LENGTH_MAX + 1 }, (_, length) =>
+  Array.from({ length }, () => 0),
+);
 
 /**
  * The text of a few ASCII bytes; undefined for more or other bytes. Documents repeat their names and many
- * values. A string that is used again needs no native call, and a map does not hash it again.
+ * values. A string that is used again is not allocated again, and a map does not hash it again.
  */
 export function shortAsciiIn(bytes: Buffer, from: number, to: number): string | undefined {
   const length = to - from;
@@ -104,7 +108,9 @@ export function shortAsciiIn(bytes: Buffer, from: number, to: number): string | 
   let isSame = recent.length === length;
   for (let at = 0; isSame && at < length; at++) isSame = recent.charCodeAt(at) === bytes[from + at];
   if (isSame) return recent;
-  const text = bytes.toString('latin1', from, to);
+  const codes = codeLists[length] as number[];
+  for (let at = 0; at < length; at++) codes[at] = bytes[from + at] as number;
+  const text = String.fromCharCode(...codes);
   recentTexts[slot] = text;
   return text;
 }

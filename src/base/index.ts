@@ -48,7 +48,6 @@ export {
 export { FieldExtractor } from './fields/field-extractor.ts';
 export { isNumberAt, NumberReader, wordsOf } from './fields/number-reader.ts';
 export { endOfPrintedNumber } from './fields/printed-numbers.ts';
-export { shortStringIn } from './fields/short-strings.ts';
 export { Sieve, type SieveTerm, type TextSpan } from './fields/sieve.ts';
 export type { ValueInterval } from './fields/value-test.ts';
 export { addCounts, FINE_BOUNDS, Histogram, type HistogramSnapshot } from './histogram.ts';

@@ -6,7 +6,6 @@ import { finish, type Steps } from '../work-budget.ts';
 import { type FieldNode, type FieldPath, type FieldTree, fieldTreeOf, type Spans } from './field-tree.ts';
 import { numberArrayIn } from './number-array.ts';
 import { scalarSearchSteps } from './scalar-search.ts';
-import { shortStringIn } from './short-strings.ts';
 import { type SimdSearch, sharedSimd } from './simd-search.ts';
 
 export interface ExtractorOptions {
@@ -152,7 +151,7 @@ export class FieldExtractor {
   }
 
   #value(text: Buffer, from: number, to: number): Json {
-    if (text[from] === QUOTE) return shortStringIn(text, from + 1, to - 1) ?? valueIn(text, from, to);
+    if (text[from] === QUOTE) return valueIn(text, from, to);
     if (this.#isExact) return parseExact(text.toString('utf8', from, to));
     const isLongArray = to - from >= LONG_VALUE_BYTES && text[from] === OPENING_BRACKET;
     const numbers = isLongArray ? numberArrayIn(text, from) : undefined;

@@ -9,7 +9,6 @@ import {
   isNestedAt,
   type Json,
   type JsonObject,
-  shortStringIn,
   spells,
   valueIn,
 } from '../../../base/index.ts';
@@ -89,8 +88,7 @@ class PartialParser {
     }
     const to = endOfValue(text, from);
     this.#at = to;
-    const short = text[from] === QUOTE ? shortStringIn(text, from + 1, to - 1) : undefined;
-    return short ?? valueIn(text, from, to);
+    return valueIn(text, from, to);
   }
 
   #array(wanted: Members): Json[] {
